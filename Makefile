@@ -148,9 +148,9 @@ bench: bin/barrage-suite ## the whole service against its peers, with the flags 
 	$(if $(OLD),.ci/bench $(OLD),$(SCOPE) bin/barrage-suite --dir bin/bench $(ARGS))
 
 bench-chat: MINUTES ?= 10
-bench-chat: .npm bin/barrage ## the chat element on a slow phone, with the public chat logs in the folder TEXTS, for MINUTES
+bench-chat: .npm bin/barrage ## the chat element on a slow phone, with the public chat logs in the folder TEXTS, for MINUTES; FLYING=1 adds danmaku
 	@[ -d "$(TEXTS)/twitch_chat" ] || { echo "TEXTS must name the folder of the public chat logs: see docs/results/spam.md"; exit 2; }
-	npm --prefix $(WEB) run --silent bench-chat -- "$$PWD/bin/barrage" "$$(cd "$(TEXTS)" && pwd)" "$(MINUTES)"
+	npm --prefix $(WEB) run --silent bench-chat -- "$$PWD/bin/barrage" "$$(cd "$(TEXTS)" && pwd)" "$(MINUTES)" $(if $(FLYING),flying)
 
 ##@ The lab: three Kubernetes clusters on this machine (Linux, root)
 .PHONY: lab-up lab-down test-lab test-peak test-mesh

@@ -1,6 +1,8 @@
-// Plays public chat logs to a signed-out viewer on a slow phone, with the chat flying over a video. "make bench-chat" runs it.
+// Plays public chat logs to a signed-out viewer on a slow phone. "make bench-chat" runs it.
 //
-//   bench.ts BARRAGE TEXTS MINUTES
+//   bench.ts BARRAGE TEXTS MINUTES [flying]
+//
+// With "flying", the chat also flies over a video.
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -68,7 +70,8 @@ function measure(sampleInterval: number): void {
   }, sampleInterval);
 
   // An event's timestamp is from before it waited for the main thread.
-  addEventListener("keydown", ({ timeStamp }) => afterPaint(() => measured.keys.push(performance.now() - timeStamp)));
+  const measureKey = ({ timeStamp }: Event) => afterPaint(() => measured.keys.push(performance.now() - timeStamp));
+  addEventListener("keydown", measureKey, { capture: true });
 }
 
 /** Keeps to the schedule whatever the responses take, so a slow server makes lines older and not fewer. */
@@ -89,7 +92,7 @@ async function play(server: Server, lines: Line[], seconds: number): Promise<voi
   await Promise.all(pending);
 }
 
-/** A signed-out viewer cannot write in the chat, so this types into the site's search field, on the same thread. */
+/** A signed-out viewer cannot send, but can write a draft. */
 async function type(page: Page, end: number): Promise<void> {
   for (let i = 0; Date.now() < end; i++) {
     await page.keyboard.press(i % 40 < 20 ? "a" : "Backspace");
@@ -121,9 +124,9 @@ async function report(page: Page, start: number, end: number): Promise<void> {
   }
 }
 
-const [program, texts, minutes] = process.argv.slice(2);
+const [program, texts, minutes, flying] = process.argv.slice(2);
 const seconds = Math.round(Number(minutes) * 60);
-assert.ok(program && texts && seconds > 0, "usage: bench.ts BARRAGE TEXTS MINUTES");
+assert.ok(program && texts && seconds > 0, "usage: bench.ts BARRAGE TEXTS MINUTES [flying]");
 const lines = readLogs(texts);
 
 const folder = mkdtempSync(join(tmpdir(), "barrage-chat-"));
@@ -137,16 +140,20 @@ const browser = await launchBrowser("chromium", folder, { animated: true });
 try {
   const page = await browser.newPage();
   await page.setViewport(phone);
-  await page.goto(`${site.url}/?room=${room}&video=video`);
+  await page.goto(`${site.url}/?room=${room}${flying ? "&video=video" : ""}`);
   await server.publish(room, { as: "host", text: "welcome" });
   await until("the viewer has joined", () => page.$("barrage-chat >>> [part~=message]"));
-  await page.focus("#search");
+  await page.focus("barrage-chat >>> [part~=input]");
   await page.emulateCPUThrottling(cpuSlowdown);
   await page.evaluate(measure, sampleInterval);
 
   const start = Date.now();
   const end = start + seconds * 1000;
   await Promise.all([play(server, lines, seconds), type(page, end), report(page, start, end)]);
+} catch (error) {
+  // Stopping the server fails the pending requests, which would hide this error.
+  console.error(error);
+  process.exitCode = 1;
 } finally {
   await browser.close();
   site.close();
