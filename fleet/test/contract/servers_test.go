@@ -57,7 +57,9 @@ func startCluster(t *testing.T) opener {
 		p.MessageBytes, p.ReservedKinds, p.Spam = messageBytes, reservedKinds, []*wire.SpamRule{{Rule: "links", Action: "hold"}}
 	}
 	c.SetPolicies(t, policies...)
-	c.AddEdge(t)
+
+	// The scripts run at the same time, as the same few users, who would share one allowance of reads.
+	c.AddEdge(t, "--limits-read-rate", "1000", "--limits-read-burst", "1000")
 	rig.Launch(t, c.Edges...)
 	return func(t *testing.T, _ string) server {
 		return server{
