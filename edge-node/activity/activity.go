@@ -10,6 +10,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -73,7 +74,7 @@ func (s Sources) sample() sample {
 	}
 	for _, code := range protocol.Codes() {
 		switch {
-		case isFailure(code):
+		case experience.IsFailure(code):
 			out.errors += value(s.Refused.WithLabelValues(code.Name()))
 		case code == protocol.OK, code == protocol.Draining, code == protocol.SettingsChanged: // the client sends it again at once
 		case code < protocol.Fenced: // higher codes are internal, or end a connection

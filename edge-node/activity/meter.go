@@ -18,9 +18,10 @@ type Meter struct {
 	shed     atomic.Uint64
 	expired  atomic.Uint64
 
-	failed atomic.Uint64
-	acks   [experience.NumBuckets]atomic.Uint64
-	ages   [experience.NumBuckets]atomic.Uint64
+	failed  atomic.Uint64
+	acks    [experience.NumBuckets]atomic.Uint64
+	ackTime atomic.Int64 // the sum of acks, as a time.Duration
+	ages    [experience.NumBuckets]atomic.Uint64
 
 	// period is the number of reports so far. It spares the hot path a look at the clock.
 	period atomic.Uint32
@@ -70,29 +71,17 @@ func (m *Meter) EntryFailed(code protocol.Code) {
 		return
 	}
 
-	switch code {
-	case protocol.CloseUnauthenticated, protocol.CloseTokenExpired:
-		m.refused[experience.Token].Add(1)
-	case protocol.CloseAddressLimit, protocol.CloseUserConnections:
-		m.refused[experience.Limit].Add(1)
-	case protocol.Forbidden:
-		m.refused[experience.Join].Add(1)
-	case protocol.CloseEdgeFull, protocol.CloseOverloaded, protocol.CloseInternal:
+	if reason, isRefusal := experience.RefusalOf(code); isRefusal {
+		m.refused[reason].Add(1)
+	} else if experience.IsShed(code) {
 		m.shed.Add(1)
-	default: // drains and bans are intended, and malformed frames come from no user
-		if isFailure(code) {
-			m.shed.Add(1)
-		}
 	}
 }
 
 // HandshakeRefused counts a reason of transport.Options.Refused.
-func (m *Meter) HandshakeRefused(reason string) {
-	switch reason {
-	case "origin":
-		m.refused[experience.Origin].Add(1)
-	case "tls", "handshake", "subprotocol":
-		m.refused[experience.Handshake].Add(1)
+func (m *Meter) HandshakeRefused(cause string) {
+	if reason, isRefusal := experience.RefusalOfHandshake(cause); isRefusal {
+		m.refused[reason].Add(1)
 	}
 }
 
@@ -106,7 +95,10 @@ func (m *Meter) Delivered(room string, age time.Duration, viewers int) {
 // endPeriod returns all counts so far.
 func (m *Meter) endPeriod() experience.Counts {
 	m.period.Add(1)
+	return m.counts()
+}
 
+func (m *Meter) counts() experience.Counts {
 	counts := experience.Counts{
 		Connects: m.connects.Load(),
 		Joins:    m.joins.Load(),
@@ -122,14 +114,4 @@ func (m *Meter) endPeriod() experience.Counts {
 		counts.Ages[bucket] = m.ages[bucket].Load()
 	}
 	return counts
-}
-
-// isFailure reports whether a command was refused through the service's fault.
-func isFailure(code protocol.Code) bool {
-	switch code {
-	case protocol.Overloaded, protocol.Unavailable, protocol.Timeout, protocol.KeysFull, protocol.DiskFull, protocol.Corrupt, protocol.Unchecked:
-		return true
-	default:
-		return false
-	}
 }

@@ -52,7 +52,9 @@ func NewReporter(opts ReporterOptions) (*Reporter, error) {
 	r.evaluate()
 
 	registry := opts.Registry
-	return r, errors.Join(registry.Register(r.symptomGauges), registry.Register(r.outcomeGauges), registry.Register(r.p90Gauges))
+	return r, errors.Join(
+		registry.Register(r.symptomGauges), registry.Register(r.outcomeGauges), registry.Register(r.p90Gauges), registry.Register(totals{opts.Meter}),
+	)
 }
 
 // Send adds the current verdict to a report, and sends that. Calls must not overlap.

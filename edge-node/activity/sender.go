@@ -22,12 +22,13 @@ type SenderMeter struct {
 func (s *SenderMeter) Accepted(wait time.Duration) {
 	if s.Meter != nil && s.isFirstOfPeriod(&s.nextAccepted) {
 		s.Meter.acks[experience.Bucket(wait)].Add(1)
+		s.Meter.ackTime.Add(int64(wait))
 	}
 }
 
 // Refused counts a refused message, if that was the service's fault.
 func (s *SenderMeter) Refused(code protocol.Code) {
-	if s.Meter == nil || !isFailure(code) {
+	if s.Meter == nil || !experience.IsFailure(code) {
 		return
 	}
 

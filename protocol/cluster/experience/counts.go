@@ -35,8 +35,8 @@ type Counts struct {
 	Ages   Histogram // of chat, for each viewer that it was written to
 }
 
-// since returns what was added after an earlier reading.
-func (c Counts) since(earlier Counts) Counts {
+// Since returns what was added after an earlier reading.
+func (c Counts) Since(earlier Counts) Counts {
 	c.Connects -= earlier.Connects
 	c.Joins -= earlier.Joins
 	c.Shed -= earlier.Shed
@@ -53,8 +53,8 @@ func (c Counts) since(earlier Counts) Counts {
 	return c
 }
 
-// passed returns the successes of the step at which a reason refuses.
-func (c Counts) passed(reason Reason) uint64 {
+// Passed returns the successes of the step at which a reason refuses.
+func (c Counts) Passed(reason Reason) uint64 {
 	if reason == Join {
 		return c.Joins
 	}
@@ -74,6 +74,16 @@ type Histogram [NumBuckets]uint64
 func Bucket(duration time.Duration) int {
 	index, _ := slices.BinarySearch(boundsMS[:NumBuckets-1], duration.Milliseconds())
 	return index
+}
+
+// Cumulative returns how many durations are within each bound, by the bound in seconds, and how many there are in all.
+func (h Histogram) Cumulative() (within map[float64]uint64, all uint64) {
+	within = map[float64]uint64{}
+	for bucket, count := range h[:NumBuckets-1] {
+		all += count
+		within[float64(boundsMS[bucket])/1000] = all
+	}
+	return within, h.total()
 }
 
 func (h Histogram) total() uint64 { return sum(h[:]) }

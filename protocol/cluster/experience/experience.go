@@ -30,17 +30,17 @@ const (
 func Symptoms() []Symptom { return []Symptom{LockedOut, TurnedAway, Failing, Slow, Late, Stalled} }
 
 const (
-	// Nine in ten acknowledgements and deliveries must be within these times. They leave room for a quorum around the world.
-	maxAck = time.Second
+	// MaxAck and maxAge are the times for nine in ten acknowledgements and deliveries. They leave room for a quorum around the world.
+	MaxAck = time.Second
 	maxAge = 2 * time.Second
 
 	maxSlowShare = 0.1
 	maxShedShare = 0.1
-	// maxFailedShare is low, because one broken shard of many fails only a small share of all messages.
-	maxFailedShare = 0.01
+	// MaxFailedShare is low, because one broken shard of many fails only a small share of all messages.
+	MaxFailedShare = 0.01
 
-	// minCases is how often something must happen before it is more than bad luck.
-	minCases = 3
+	// MinCases is how often something must happen before it is more than bad luck.
+	MinCases = 3
 	// quietWindow is how far back a quiet edge looks for those cases.
 	quietWindow = 2 * time.Minute
 )
@@ -122,13 +122,13 @@ type share struct {
 func sharesOf(counts Counts) map[Symptom]share {
 	return map[Symptom]share{
 		TurnedAway: {counts.Shed, counts.Shed + counts.Connects, maxShedShare},
-		Failing:    {counts.Failed, counts.Failed + counts.Acks.total(), maxFailedShare},
-		Slow:       {counts.Acks.above(maxAck), counts.Acks.total(), maxSlowShare},
+		Failing:    {counts.Failed, counts.Failed + counts.Acks.total(), MaxFailedShare},
+		Slow:       {counts.Acks.above(MaxAck), counts.Acks.total(), maxSlowShare},
 		Late:       {counts.Ages.above(maxAge), counts.Ages.total(), maxSlowShare},
 	}
 }
 
 // exceeded reports whether the bad cases are above the limit, and enough to tell.
 func (s share) exceeded() bool {
-	return s.bad >= minCases && float64(s.bad) > s.limit*float64(s.all)
+	return s.bad >= MinCases && float64(s.bad) > s.limit*float64(s.all)
 }

@@ -171,7 +171,7 @@ func TestQuietEdgeNoticesThatEveryMessageIsSlow(t *testing.T) {
 	e := edge{random: rand.New(rand.NewPCG(0, 0))}
 	e.step(phase{})
 
-	// One message comes every 10 s, so no Window has minCases.
+	// One message comes every 10 s, so no Window has MinCases.
 	const fast, slow = 10 * time.Millisecond, 5 * time.Second
 	for i, message := range []struct {
 		ack  time.Duration

@@ -42,10 +42,10 @@ func (h *history) indexAt(age time.Duration) int {
 func (h *history) countsAt(age time.Duration) Counts { return h.samples[h.indexAt(age)].Counts }
 
 // last returns the counts of the window that ends now.
-func (h *history) last(window time.Duration) Counts { return h.newest.Counts.since(h.countsAt(window)) }
+func (h *history) last(window time.Duration) Counts { return h.newest.Counts.Since(h.countsAt(window)) }
 
 // earlier returns the counts of the nth window before the last. They are zero if the edge had not started yet.
 func (h *history) earlier(window time.Duration, n int) Counts {
 	end := time.Duration(n) * window
-	return h.countsAt(end).since(h.countsAt(end + window))
+	return h.countsAt(end).Since(h.countsAt(end + window))
 }

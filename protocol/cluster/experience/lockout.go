@@ -42,12 +42,21 @@ func (c comparison) showsLockout() bool {
 	if c.expected == 0 || 2*c.passed > c.expected {
 		return false
 	}
-	if c.refused < minCases || float64(c.refused) <= refusalsRise*float64(c.usualRefused) {
+	return RefusalsExplain(c.expected-c.passed, c.refused, c.usualRefused)
+}
+
+// ShowsLockout applies the rule for a lockout to a period whose expectations the caller knows better than an edge.
+func ShowsLockout(expected, passed, refused, usualRefused uint64) bool {
+	evidence := comparison{expected: expected, passed: passed, refused: refused, usualRefused: usualRefused}
+	return expected >= minArrivals && evidence.showsLockout()
+}
+
+// RefusalsExplain reports whether refusals have risen, and by enough to be the reason why users are missing.
+func RefusalsExplain(missing, refused, usualRefused uint64) bool {
+	if refused < MinCases || float64(refused) <= refusalsRise*float64(usualRefused) {
 		return false
 	}
-
-	missing := c.expected - c.passed
-	return 2*(c.refused-c.usualRefused) >= missing
+	return 2*(refused-usualRefused) >= missing
 }
 
 // findLockout returns the lockout that the history shows, or nil.
@@ -55,13 +64,13 @@ func findLockout(h *history) *lockout {
 	lately := h.last(longWindow)
 
 	for reason := range NumReasons {
-		if lately.Refused[reason] < minCases {
+		if lately.Refused[reason] < MinCases {
 			continue
 		}
 		comparisons := []comparison{compareWindows(h, reason, Window)}
 
 		// Audiences change within minutes, so the long window counts only where it is needed, and only if nobody gets in.
-		if lately.passed(reason) == 0 {
+		if lately.Passed(reason) == 0 {
 			if long := compareWindows(h, reason, longWindow); long.expected < smallSite {
 				comparisons = append(comparisons, long)
 			}
@@ -72,7 +81,7 @@ func findLockout(h *history) *lockout {
 			comparisons = append(comparisons, comparison{
 				period:   Window, // the lost users all come back at once
 				expected: uint64(h.newest.UsersLost),
-				passed:   counts.passed(reason),
+				passed:   counts.Passed(reason),
 				refused:  counts.Refused[reason],
 			})
 		}
@@ -89,13 +98,13 @@ func findLockout(h *history) *lockout {
 // compareWindows compares the last window with those before it.
 func compareWindows(h *history, reason Reason, window time.Duration) comparison {
 	last := h.last(window)
-	result := comparison{period: window, passed: last.passed(reason), refused: last.Refused[reason]}
+	result := comparison{period: window, passed: last.Passed(reason), refused: last.Refused[reason]}
 
 	// Take the fewest arrivals, because the rush at a show's start is not expected to go on.
 	steadyArrivals := uint64(math.MaxUint64)
 	for n := 1; n <= earlierWindows; n++ {
 		earlier := h.earlier(window, n)
-		steadyArrivals = min(steadyArrivals, earlier.passed(reason))
+		steadyArrivals = min(steadyArrivals, earlier.Passed(reason))
 		result.usualRefused = max(result.usualRefused, earlier.Refused[reason])
 	}
 
@@ -144,7 +153,7 @@ func (l *lockout) continues(recent Counts, now time.Time) bool {
 	}
 
 	// Clients give up after a refused token, so a pause in the refusals is no recovery.
-	passed := recent.passed(l.reason)
+	passed := recent.Passed(l.reason)
 	if passed == 0 {
 		return now.Sub(l.lastRefusals) < longWindow
 	}
