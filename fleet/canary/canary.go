@@ -9,10 +9,12 @@ package canary
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/base32"
 	"errors"
 	"fmt"
-	"strconv"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,6 +42,8 @@ const (
 	resultRetention = 30 * time.Minute
 	// minDelivered is how many messages must be delivered before there is a verdict.
 	minDelivered = 10
+	// clientsPerRegion are the publisher and the viewer.
+	clientsPerRegion = 2
 )
 
 // Config says where the clients connect, and with which tokens.
@@ -47,6 +51,7 @@ type Config struct {
 	Regions map[string][]string                     // URLs of each region's edges
 	Token   func(user, room string) (string, error) // nil: connect without a token
 	Prefix  string                                  // of the room and the users
+	Rollout string                                  // anything that identifies the rollout; it decides on the room
 	TLS     *tls.Config
 	Dialer  client.Dialer // nil: real connections, with TLS
 }
@@ -56,6 +61,7 @@ type Config struct {
 type Canary struct {
 	cfg    Config
 	room   string
+	id     string // tells its messages from those of another process in the same room
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
@@ -85,14 +91,18 @@ type sentMessage struct {
 
 var errStarting = errors.New("no connection yet")
 
-// start starts the clients. It does not wait for their connections.
-func start(ctx context.Context, cfg Config) *Canary {
+// Start starts the clients. It does not wait for their connections.
+func Start(ctx context.Context, cfg Config) *Canary {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	if cfg.Dialer == nil {
 		cfg.Dialer = network{cfg.TLS}
 	}
 
-	c := &Canary{cfg: cfg, room: cfg.Prefix + experience.CanaryMark + rand.Text()[:8], cancel: cancel, clients: map[string]*regionClient{}}
+	// A process that continues a rollout uses the same room.
+	digest := sha256.Sum256([]byte(cfg.Rollout))
+	room := cfg.Prefix + experience.CanaryMark + base32.StdEncoding.EncodeToString(digest[:])[:8]
+
+	c := &Canary{cfg: cfg, room: room, id: rand.Text()[:8], cancel: cancel, clients: map[string]*regionClient{}}
 	for region := range cfg.Regions {
 		c.clients[region] = &regionClient{region: region, err: errStarting}
 	}
@@ -185,7 +195,7 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 			defer c.mu.Unlock()
 			message.err = err
 		}
-		if err := room.PublishAsync(client.Message{Kind: "canary", Text: region + " " + strconv.Itoa(number)}, settle); err != nil {
+		if err := room.PublishAsync(client.Message{Kind: "canary", Text: fmt.Sprintf("%s %d %s", region, number, c.id)}, settle); err != nil {
 			settle(client.Ack{}, err)
 		}
 	}
@@ -209,14 +219,14 @@ func (c *Canary) recordSend(sender *regionClient) (number int, message *sentMess
 }
 
 // findLocked returns the sender and the record of a message, or nil if it has none.
-// The text of a message is its region and its number, such as "eu 17".
+// The text of a message is its region, its number and the canary's id, such as "eu 17 K5QW2ZLB".
 func (c *Canary) findLocked(m client.Message) (*regionClient, *sentMessage) {
-	var from string
+	var from, id string
 	var number int
-	_, err := fmt.Sscanf(m.Text, "%s %d", &from, &number)
+	_, err := fmt.Sscanf(m.Text, "%s %d %s", &from, &number, &id)
 
 	sender := c.clients[from]
-	if err != nil || sender == nil || number < sender.firstNumber || number >= sender.firstNumber+len(sender.messages) {
+	if err != nil || id != c.id || sender == nil || number < sender.firstNumber || number >= sender.firstNumber+len(sender.messages) {
 		return nil, nil
 	}
 	return sender, sender.messages[number-sender.firstNumber]
@@ -246,19 +256,27 @@ func (c *Canary) receive(region string, list []client.Message) {
 	}
 }
 
-// Account reports what happened to the messages that a region's client has sent since
-// the given time. known is false while there are too few messages for a verdict.
-// figures summarizes the results for people. broken describes each limit that was exceeded.
-func (c *Canary) Account(region string, since time.Time) (known bool, figures string, broken []string) {
+// A Result says what has happened to the messages that a region has sent.
+type Result struct {
+	Known       bool     // enough messages were delivered for a verdict
+	Figures     string   // for people
+	Faults      []string // messages were lost or duplicated
+	Delays      []string // too many messages were late or refused
+	Connections int      // to the region's edges
+	Sent        int
+}
+
+// Account reports on the messages that a region's client has sent since the given time.
+func (c *Canary) Account(region string, since time.Time) Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	sender := c.clients[region]
 	if sender == nil {
-		return false, "region " + region + " has no endpoints to send canary messages to", nil
+		return Result{Figures: "region " + region + " has no endpoints to send canary messages to"}
 	}
 	if sender.err != nil {
-		return false, "no canary messages: " + sender.err.Error(), nil
+		return Result{Figures: "no canary messages: " + sender.err.Error()}
 	}
 
 	now := time.Now()
@@ -295,25 +313,29 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 		}
 	}
 
-	figures = fmt.Sprintf("%d of %d canary messages were delivered in time", inTime, sent)
-	for _, failure := range []struct {
-		n, tolerated int
-		what         string
-	}{
-		{lost, 0, "were lost"},
-		{twice, 0, "arrived twice"},
-		{refused, sent * maxLatePercent / 100, fmt.Sprintf("were refused: %v", lastRefusal)},
-		{slow, sent * maxLatePercent / 100, fmt.Sprintf("took more than %s", lateAfter)},
-	} {
-		if failure.n > failure.tolerated {
-			broken = append(broken, fmt.Sprintf("%d of %d canary messages %s", failure.n, sent, failure.what))
+	result := Result{
+		Known:       inTime >= minDelivered,
+		Figures:     fmt.Sprintf("%d of %d canary messages were delivered in time", inTime, sent),
+		Connections: clientsPerRegion,
+		Sent:        sent,
+	}
+	describe := func(count, tolerated int, what string) []string {
+		if count <= tolerated {
+			return nil
 		}
+		return []string{fmt.Sprintf("%d of %d canary messages %s", count, sent, what)}
 	}
 
+	tolerated := sent * maxLatePercent / 100
+	result.Faults = slices.Concat(describe(lost, 0, "were lost"), describe(twice, 0, "arrived twice"))
+	result.Delays = slices.Concat(
+		describe(refused, tolerated, fmt.Sprintf("were refused: %v", lastRefusal)),
+		describe(slow, tolerated, fmt.Sprintf("took more than %s", lateAfter)),
+	)
 	if silence := sender.viewerSilence(since, now); silence > lateAfter {
-		broken = append(broken, fmt.Sprintf("the canary's viewer waited %.1f s for a message; the limit is %s", silence.Seconds(), lateAfter))
+		result.Delays = append(result.Delays, fmt.Sprintf("the canary's viewer waited %.1f s for a message; the limit is %s", silence.Seconds(), lateAfter))
 	}
-	return inTime >= minDelivered || len(broken) > 0, figures, broken
+	return result
 }
 
 // missedElsewhere reports whether another region should have received the message by now. That is so if

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/client/clienttest"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -63,7 +65,7 @@ func TestAccount(t *testing.T) {
 				}
 				return clienttest.Refusal(protocol.Errorf(protocol.Forbidden, "not here"))
 			}
-		}, region: "eu", known: true, wantText: "were refused: "},
+		}, region: "eu", wantText: "were refused: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -72,17 +74,17 @@ func TestAccount(t *testing.T) {
 					c.service(s)
 				}
 				began := time.Now()
-				all := start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}, "us": {us}}, Dialer: s})
+				all := Start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}, "us": {us}}, Dialer: s})
 				defer all.Close()
 				time.Sleep(time.Minute)
 				if c.during != nil {
 					c.during(s)
 				}
 				time.Sleep(2 * lossTimeout)
-				known, figures, broken := all.Account(c.region, began)
-				text := strings.Join(broken, "; ")
-				if known != c.known || (text == "") != (c.wantText == "") || !strings.Contains(text, c.wantText) || figures == "" {
-					t.Errorf("known %v, %q, broken %q", known, figures, broken)
+				result := all.Account(c.region, began)
+				text := strings.Join(slices.Concat(result.Faults, result.Delays), "; ")
+				if result.Known != c.known || (text == "") != (c.wantText == "") || !strings.Contains(text, c.wantText) || result.Figures == "" {
+					t.Errorf("got %+v, want known %t and the problem %q", result, c.known, c.wantText)
 				}
 			})
 		})
@@ -95,7 +97,7 @@ func TestCanaryStaysInItsRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Endpoints = []string{us}
-		all := start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}}, Dialer: s})
+		all := Start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}}, Dialer: s})
 		defer all.Close()
 		time.Sleep(time.Second)
 		s.Down(eu)
@@ -108,7 +110,7 @@ func TestCanaryStaysInItsRegion(t *testing.T) {
 	})
 }
 
-func TestOpen(t *testing.T) {
+func TestLoad(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key.pem")
 	private, _, err := token.NewKey(token.EdDSA)
 	if err != nil {
@@ -117,19 +119,41 @@ func TestOpen(t *testing.T) {
 	if err := os.WriteFile(key, private, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := Open(t.Context(), Options{Key: key, Issuer: "fleet"})
+	cfg, err := Load(Options{Key: key, Issuer: "fleet"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
-	if signed, err := c.cfg.Token("canary-eu", "canary-x"); err != nil || strings.Count(signed, ".") != 2 {
+	if signed, err := cfg.Token("canary-eu", "canary-x"); err != nil || strings.Count(signed, ".") != 2 {
 		t.Errorf("%q %v", signed, err)
 	}
 	for _, o := range []Options{{Key: key + "x"}, {CA: key}, {CA: key + "x"}} {
-		if _, err := Open(t.Context(), o); err == nil {
+		if _, err := Load(o); err == nil {
 			t.Errorf("%+v was accepted", o)
 		}
 	}
+}
+
+// Two processes may continue the same rollout, one after the other or at the same time.
+func TestRolloutHasOneRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		cfg := Config{Regions: map[string][]string{"eu": {eu}}, Dialer: clienttest.New(), Rollout: "a"}
+		first := Start(t.Context(), cfg)
+		defer first.Close()
+		second := Start(t.Context(), cfg)
+		defer second.Close()
+		cfg.Rollout = "b"
+		other := Start(t.Context(), cfg)
+		defer other.Close()
+		time.Sleep(time.Minute)
+
+		if first.room != second.room || first.room == other.room || !experience.IsCanaryRoom(first.room) {
+			t.Errorf("got the rooms %s and %s for one rollout, and %s for another", first.room, second.room, other.room)
+		}
+		if result := first.Account("eu", began); !result.Known || len(result.Faults) > 0 {
+			t.Errorf("the other process's messages have disturbed the result: %+v", result)
+		}
+	})
 }
 
 // splitDialer sends the first connection, which is the viewer's, to another server.
@@ -149,10 +173,10 @@ func (d *splitDialer) Dial(ctx context.Context, endpoint string) (client.Conn, e
 func TestAccountReportsFrozenViewer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		all := start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}}, Dialer: &splitDialer{first: clienttest.New(), rest: clienttest.New()}})
+		all := Start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}}, Dialer: &splitDialer{first: clienttest.New(), rest: clienttest.New()}})
 		defer all.Close()
 		time.Sleep(lateAfter + time.Second)
-		_, _, broken := all.Account("eu", began)
+		broken := all.Account("eu", began).Delays
 		if len(broken) != 1 || !strings.Contains(broken[0], "viewer waited") {
 			t.Errorf("broken: %q; want only the viewer's wait", broken)
 		}

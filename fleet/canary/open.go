@@ -1,7 +1,6 @@
 package canary
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"os"
@@ -26,13 +25,13 @@ type Options struct {
 	CA         string              // file with the CA certificates of the edges; empty: the system's
 }
 
-// Open reads the key and the CA certificates, and starts the canary.
-func Open(ctx context.Context, o Options) (*Canary, error) {
+// Load reads the key and the CA certificates.
+func Load(o Options) (Config, error) {
 	cfg := Config{Regions: o.Regions, Prefix: o.Prefix}
 	if o.CA != "" {
 		roots, err := pki.LoadRoots(o.CA)
 		if err != nil {
-			return nil, err
+			return Config{}, err
 		}
 		cfg.TLS = &tls.Config{RootCAs: roots}
 	}
@@ -40,11 +39,11 @@ func Open(ctx context.Context, o Options) (*Canary, error) {
 	if o.Key != "" {
 		text, err := os.ReadFile(o.Key)
 		if err != nil {
-			return nil, err
+			return Config{}, err
 		}
 		key, algorithm, err := token.ParsePrivate(text)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", o.Key, err)
+			return Config{}, fmt.Errorf("%s: %w", o.Key, err)
 		}
 
 		cfg.Token = func(user, room string) (string, error) {
@@ -55,5 +54,5 @@ func Open(ctx context.Context, o Options) (*Canary, error) {
 		}
 	}
 
-	return start(ctx, cfg), nil
+	return cfg, nil
 }

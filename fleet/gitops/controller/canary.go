@@ -2,7 +2,6 @@ package controller
 
 import (
 	"cmp"
-	"context"
 	"crypto"
 	"fmt"
 	"os"
@@ -23,8 +22,8 @@ type CanaryOptions struct {
 	CA       string   // file with the CA certificates of the edges; empty: the system's
 }
 
-// start starts sending canary messages. It returns nil if no wave needs them.
-func (o CanaryOptions) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, error) {
+// load returns the configuration of a fleet's canary. It returns nil if no wave needs one.
+func (o CanaryOptions) load(f *spec.Fleet) (*canary.Config, error) {
 	if !f.HasCanaries() {
 		return nil, nil //nolint:nilnil // no wave needs it
 	}
@@ -49,11 +48,11 @@ func (o CanaryOptions) start(ctx context.Context, f *spec.Fleet) (*canary.Canary
 		options.Prefix = spec.CanaryPrefix
 	}
 
-	c, err := canary.Open(ctx, options)
+	cfg, err := canary.Load(options)
 	if err != nil {
 		return nil, fmt.Errorf("canary messages: %w", err)
 	}
-	return c, nil
+	return &cfg, nil
 }
 
 // claims returns iss and aud for the canary's tokens. Values that are not set in o come from one of the signers

@@ -3,187 +3,117 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/canary"
+	"github.com/barrage-im/barrage/fleet/gitops/gate"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// observer reads the state of a fleet file's clusters. It evaluates the clusters that a
-// rollout has moved by the metrics of their edges.
+// observer reads the state of a fleet file's clusters, and has their service judged.
 type observer struct {
 	fleet      *spec.Fleet
 	kubeconfig string
-	canary     messageCheck       // nil: no wave wants one
-	windows    map[string]*window // by cluster
+
+	judge        *gate.Judge    // nil: no gate is evaluated
+	repo         *rollout.Repo  // set with judge
+	canaryConfig *canary.Config // nil: no wave wants a canary
+	canary       *canary.Canary // nil while no wave has moved
 
 	rows []ClusterStatus // result of the last reading
 }
 
-// messageCheck is what an observer needs of a canary.Canary.
-type messageCheck interface {
-	Account(region string, since time.Time) (known bool, figures string, broken []string)
-	Close()
+// observer returns an observer for the waves of a rollout. It connects to nothing yet.
+func (o Options) observer(repo *rollout.Repo, f *spec.Fleet) (*observer, error) {
+	canaryConfig, err := o.Canary.load(f)
+	return &observer{fleet: f, kubeconfig: o.Kubeconfig, judge: &gate.Judge{}, repo: repo, canaryConfig: canaryConfig}, err
 }
 
-func (o Options) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
-	obs := &observer{fleet: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
-	canary, err := o.Canary.start(ctx, f)
-	// A nil pointer must not be stored, because the interface would then not be nil.
-	if canary != nil {
-		obs.canary = canary
-	}
-	return obs, err
-}
-
+// close ends the canary. The observer can still be used.
 func (obs *observer) close() {
 	if obs.canary != nil {
 		obs.canary.Close()
+		obs.canary = nil
 	}
 }
-
-// window is the period for which a cluster is evaluated. It begins when the cluster
-// first runs what the rollout moved it to. Later its beginning moves forward and
-// stays between one and two times windowSpan behind, so that an hour without errors
-// cannot hide a minute with errors.
-type window struct {
-	commit    string          // the commit that moved the cluster
-	opened    time.Time       // of the first evaluation; it serves as the beginning until counters have been read
-	from      counterSnapshot // the counters at the beginning of the window
-	next      counterSnapshot // the counters that will become the beginning when the window moves
-	disturbed bool            // a cluster was being updated during the window, so it has to start again
-}
-
-// counterSnapshot has the counters of all edges at one time.
-type counterSnapshot struct {
-	at    time.Time
-	edges map[string]rollout.Sample
-}
-
-const windowSpan = 10 * time.Minute
 
 // observe returns the state of each cluster, by name. moved are the waves whose new files the rollout has
-// committed so far. Only their clusters are evaluated against a gate.
+// committed so far.
 func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
-	rows := ReadClusters(ctx, obs.fleet, obs.kubeconfig)
-	obs.rows = rows
-
-	// moveIndex returns the index of a cluster's wave in moved, or -1. r.Wave counts from 1, but Has counts from 0.
-	moveIndex := func(r ClusterStatus) int {
-		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Has(r.Wave-1, r.Cluster) })
-	}
-	anyClusterUpdating := slices.ContainsFunc(rows, func(r ClusterStatus) bool {
-		index := moveIndex(r)
-		return index >= 0 && moved[index].Unsettled(r.Cluster, r.Parts) != ""
-	})
-
-	var group sync.WaitGroup
-	gates := make([]rollout.Gate, len(rows))
-	for i, r := range rows {
-		index := moveIndex(r)
-		if index < 0 || !r.Known {
-			continue
-		}
-
-		w := obs.windows[r.Cluster]
-		if w == nil || w.commit != moved[index].Commit {
-			if moved[index].Unsettled(r.Cluster, r.Parts) != "" {
-				continue // while pods are being replaced, errors of clients say nothing about the version
-			}
-			w = &window{commit: moved[index].Commit}
-			obs.windows[r.Cluster] = w
-		}
-
-		gate := obs.fleet.Waves[r.Wave-1].Gate
-		switch {
-		case anyClusterUpdating:
-			// A room's leader can be in any region. While one cluster is updated,
-			// leaders change and publishes wait for a moment in all regions. So
-			// latency is not evaluated now, and a new window begins afterwards.
-			gate.Latency = 0
-			w.disturbed = true
-		case w.disturbed:
-			*w = window{commit: w.commit}
-		}
-		group.Go(func() { gates[i] = obs.evaluate(ctx, r.Region, r.Cluster, gate, w) })
-	}
-	group.Wait()
+	obs.rows = ReadClusters(ctx, obs.fleet, obs.kubeconfig)
+	verdicts := obs.evaluate(ctx, moved)
 
 	seen := map[string]rollout.Observation{}
-	for i, r := range rows {
+	for _, r := range obs.rows {
 		// A cluster that is blocked cannot show whether the version works there.
-		seen[r.Cluster] = rollout.Observation{Known: r.Known && r.Held == "", Why: cmp.Or(r.Why, r.Held), Parts: r.Parts, Gate: gates[i]}
+		seen[r.Cluster] = rollout.Observation{Known: r.Known && r.Held == "", Why: cmp.Or(r.Why, r.Held), Parts: r.Parts, Gate: rollout.Gate(verdicts[r.Cluster])}
 	}
 	return seen
 }
 
-// evaluate evaluates a cluster by its service's metrics and by the canary, from the beginning
-// of the window until now.
-func (obs *observer) evaluate(ctx context.Context, region, cluster string, gate spec.Gate, w *window) rollout.Gate {
-	w.opened = cmp.Or(w.opened, time.Now())
-	g := obs.evaluateMetrics(ctx, cluster, gate, w)
-	if !gate.Canary || obs.canary == nil {
-		return g
+// evaluate reads the edges of all clusters, because those that have not moved are the standard for the others.
+func (obs *observer) evaluate(ctx context.Context, moved []rollout.Moved) map[string]gate.Verdict {
+	if obs.judge == nil {
+		return nil
 	}
 
-	since := cmp.Or(w.from.at, w.opened)
-	known, figures, broken := obs.canary.Account(region, since)
-	return combine(g, rollout.Gate{Known: known, Broken: broken, Figures: figures}, time.Since(since))
+	// A rollback has no gate, and must not wait for edges that do not respond. Once it has restored the files, the
+	// next rollout may begin, and needs a baseline.
+	if rec := obs.repo.Unfinished(); rec != nil && rec.Reverting != "" {
+		obs.close()
+		if !rec.Restored {
+			return nil
+		}
+	}
+
+	if len(moved) > 0 && obs.canary == nil && obs.canaryConfig != nil {
+		obs.canaryConfig.Rollout = moved[0].Commit
+		obs.canary = canary.Start(ctx, *obs.canaryConfig)
+	}
+	var account gate.CanaryFunc
+	if obs.canary != nil {
+		account = func(region string, since time.Time) gate.CanaryResult {
+			return gate.CanaryResult(obs.canary.Account(region, since))
+		}
+	}
+
+	readings := make([]gate.Reading, len(obs.rows))
+	var group sync.WaitGroup
+	for i := range obs.rows {
+		group.Go(func() { readings[i] = obs.read(ctx, &obs.rows[i], moved) })
+	}
+	group.Wait()
+
+	return obs.judge.Observe(time.Now(), readings, account)
 }
 
-// evaluateMetrics reads the counters of the edges, and moves the window.
-func (obs *observer) evaluateMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
-	now := counterSnapshot{at: time.Now()}
-	bounds := rollout.Bounds{Errors: gate.Errors, Latency: gate.Latency, Reconnects: gate.Reconnects}
-	var err error
-	now.edges, err = obs.readCounters(ctx, cluster)
-	if err != nil && bounds != (rollout.Bounds{}) { // without bounds, the right to read edges is optional
-		return rollout.Gate{Figures: err.Error()}
+// read returns a cluster's phase and the counters of its edges.
+func (obs *observer) read(ctx context.Context, row *ClusterStatus, moved []rollout.Moved) gate.Reading {
+	wave := row.Wave - 1 // a row counts from 1
+	reading := gate.Reading{Cluster: row.Cluster, Region: row.Region, Rules: gate.Rules(obs.fleet.Waves[wave].Gate)}
+
+	if i := slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Has(wave, row.Cluster) }); i >= 0 {
+		reading.Commit = moved[i].Commit
+		reading.Before = moved[i].Before
+		reading.Phase = gate.Changed
+		if moved[i].Unsettled(row.Cluster, row.Parts) != "" {
+			reading.Phase = gate.Updating
+		}
 	}
 
-	switch {
-	case w.from.at.IsZero():
-		w.from = now
-		w.next = now
-	case now.at.Sub(w.next.at) > windowSpan:
-		w.from = w.next
-		w.next = now
+	if !row.Known {
+		reading.Err = errors.New(row.Why)
+		return reading
 	}
-
-	g := rollout.Evaluate(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
-	if err != nil && g.Known {
-		g.Figures = "the edges' connection to core was not checked: " + err.Error()
-	}
-	return g
-}
-
-// canaryWait is how long we wait for the canary's verdict before reporting that the metrics
-// have broken a bound. The canary needs 15 seconds, unless it cannot connect.
-const canaryWait = time.Minute
-
-// combine joins the results of the metrics and of the canary. window is how long they have been measured.
-// Success needs both results. A failure of the canary counts at once, and one of the metrics alone after canaryWait.
-func combine(metrics, canary rollout.Gate, window time.Duration) rollout.Gate {
-	if metrics.Figures != "" {
-		canary.Figures = metrics.Figures + "; " + canary.Figures
-	}
-
-	bothKnown := metrics.Known && canary.Known
-	canaryFailed := len(canary.Broken) > 0
-	metricsFailed := len(metrics.Broken) > 0 && window >= canaryWait
-	return rollout.Gate{
-		Known:   bothKnown || canaryFailed || metricsFailed,
-		Broken:  slices.Concat(metrics.Broken, canary.Broken),
-		Figures: canary.Figures,
-	}
-}
-
-func (obs *observer) readCounters(ctx context.Context, cluster string) (map[string]rollout.Sample, error) {
-	api, err := OpenCluster(obs.fleet, obs.kubeconfig, cluster)
+	api, err := OpenCluster(obs.fleet, obs.kubeconfig, row.Cluster)
 	if err != nil {
-		return nil, err
+		reading.Err = err
+		return reading
 	}
-	return api.Samples(ctx, spec.OpsPort)
+	reading.Edges, reading.Err = api.Samples(ctx, spec.OpsPort)
+	return reading
 }

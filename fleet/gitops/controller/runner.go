@@ -129,7 +129,7 @@ func (r *Runner) prepare(ctx context.Context) error {
 	// The job also commits a fleet file that needs neither waves nor a reshaping.
 	if plan.Waves || !plan.Reshapes || r.Survey.waves != nil {
 		f, files := r.Survey.Waves()
-		if r.observer, err = r.Options.observer(ctx, f); err != nil {
+		if r.observer, err = r.Options.observer(r.Repo, f); err != nil {
 			return err
 		}
 		r.job = r.Options.job(r.Repo, r.observer, files, r.Logf)

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/barrage-im/barrage/fleet/gitops/gate"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 )
 
@@ -27,10 +29,10 @@ const podsAtOnce = 8
 // pods/portforward in the namespace.
 //
 // Dead pods are left out. If another edge cannot be read, the rest is returned with the error.
-func (c *Cluster) Samples(ctx context.Context, port int) (map[string]rollout.Sample, error) {
-	samples := map[string]rollout.Sample{}
+func (c *Cluster) Samples(ctx context.Context, port int) (map[string]gate.Sample, error) {
+	samples := map[string]gate.Sample{}
 	failed, err := c.pages(ctx, "edge", port, func(pod types.UID, page []byte) error {
-		s, err := readSample(page)
+		s, err := readSample(page, time.Now())
 		if err == nil {
 			samples[string(pod)] = s
 		}
@@ -117,50 +119,4 @@ func readLevels(page []byte) (l rollout.Levels) {
 		return 1
 	}
 	return rollout.Levels{Used: gauge("barrage_core_level"), Understood: gauge("barrage_core_level_understood")}
-}
-
-// readSample parses an edge's page of metrics.
-func readSample(page []byte) (s rollout.Sample, err error) {
-	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(bytes.NewReader(page))
-	if err != nil {
-		return s, fmt.Errorf("not a page of metrics: %w", err)
-	}
-	if families["barrage_edge_published_total"] == nil {
-		return s, errors.New("not a page of an edge: barrage_edge_published_total is missing")
-	}
-
-	sum := func(name string) (total float64) {
-		for _, m := range families[name].GetMetric() {
-			total += m.GetCounter().GetValue() + m.GetGauge().GetValue() // a metric has one type; the other gives 0
-		}
-		return total
-	}
-	byReason := func(name string) map[string]float64 {
-		out := map[string]float64{}
-		for _, m := range families[name].GetMetric() {
-			for _, l := range m.GetLabel() {
-				if l.GetName() == "reason" {
-					out[l.GetValue()] += m.GetCounter().GetValue()
-				}
-			}
-		}
-		return out
-	}
-
-	disconnected := families["barrage_edge_core_connected"] != nil && sum("barrage_edge_core_connected") == 0
-	s = rollout.Sample{
-		Published: sum("barrage_edge_published_total"),
-		Connected: sum("barrage_edge_connections"),
-		Refused:   byReason("barrage_edge_refused_total"),
-		Closed:    byReason("barrage_edge_closed_total"),
-		CutOff:    sum("barrage_edge_core_useless") > 0 || disconnected,
-	}
-
-	if m := families["barrage_edge_publish_seconds"].GetMetric(); len(m) > 0 {
-		for _, b := range m[0].GetHistogram().GetBucket() {
-			s.Latency = append(s.Latency, rollout.Bucket{UpTo: b.GetUpperBound(), Count: float64(b.GetCumulativeCount())})
-		}
-	}
-	return s, nil
 }

@@ -50,6 +50,7 @@ type Moved struct {
 	// of this wave: the commit itself, and later ones that did not change the
 	// folders.
 	Revisions []string
+	Before    string // Gate.Before of the moment before the commit; empty: it was not recorded
 }
 
 // Has reports whether the commit has moved a cluster of a wave.
@@ -105,6 +106,8 @@ type Gate struct {
 	Known   bool     // there are enough measurements since the cluster has settled
 	Broken  []string // exceeded bounds, with the figures
 	Figures string   // what was measured or is missing, as a text for people
+	Hold    string   // why the rollout must not go on just now; a soak continues meanwhile
+	Before  string   // of a cluster that has not moved: the service as it is now, for its wave's commit
 }
 
 // Kind of an action.
@@ -194,6 +197,9 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 		if !o.Known {
 			return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: fmt.Sprintf("%s is unknown: %s", c, o.Why)}
 		}
+		if o.Gate.Hold != "" {
+			return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: c + ": " + o.Gate.Hold}
+		}
 		for _, part := range o.Parts {
 			if part.Suspended {
 				return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: c + ": " + part.SuspendedText()}
@@ -268,6 +274,9 @@ func unready(cluster string, m Moved, o Observation) (why string, rechecking boo
 		if !p.Ready {
 			return fmt.Sprintf("%s: %s is not ready: %s", cluster, p.Name, p.Message), !p.Failed
 		}
+	}
+	if o.Gate.Hold != "" {
+		return cluster + ": " + o.Gate.Hold, true
 	}
 	return "", false
 }

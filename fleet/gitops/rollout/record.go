@@ -105,7 +105,7 @@ func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 	switch {
 	case trailers.End == "":
 		r.Waves = max(r.Waves, trailers.Waves)
-		r.Moved = append(r.Moved, Moved{Wave: trailers.Wave, Clusters: trailers.Clusters, Commit: commit.Hash, At: commit.Time})
+		r.Moved = append(r.Moved, Moved{Wave: trailers.Wave, Clusters: trailers.Clusters, Commit: commit.Hash, At: commit.Time, Before: trailers.Before})
 	case trailers.End == endDone:
 		r.Done = commit.Hash
 		r.Evidence = body

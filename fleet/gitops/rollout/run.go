@@ -228,6 +228,7 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 	names := strings.Join(admitted, ", ")
 	c.Subject = fmt.Sprintf("fleet: %s for wave %d of %d (%s)", j.Title, act.Wave+1, len(j.Waves), names)
 	c.Trailers = Trailers{Rollout: rec.ID, Title: j.Title, Version: j.Version, Wave: act.Wave, Waves: len(j.Waves)}
+	c.Before = seen[admitted[0]].Gate.Before
 	if len(admitted) < len(j.Waves[act.Wave].Clusters) {
 		c.Clusters = admitted
 	}

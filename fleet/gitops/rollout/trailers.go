@@ -17,6 +17,7 @@ const (
 	trailerCause    = "Fleet-Cause"
 	trailerLevel    = "Fleet-Level-Before"
 	trailerReshape  = "Fleet-Reshape"
+	trailerBefore   = "Fleet-Before"
 )
 
 // Values of Trailers.End. Releases up to 0.3.0 treat every value except done as reverted.
@@ -43,6 +44,7 @@ type Trailers struct {
 	Cause          string   // with End, unless the version is healthy
 	Level          int      // Record.Level; set for the first wave
 	Reshapes       bool     // Record.Reshapes
+	Before         string   // Moved.Before
 }
 
 func (t Trailers) rollsBack() bool { return t.End != "" && t.End != endDone }
@@ -62,6 +64,7 @@ func (t Trailers) text() string {
 	add(len(t.Clusters) > 0, trailerClusters, strings.Join(t.Clusters, " "))
 	add(t.End != "", trailerEnd, t.End)
 	add(t.Cause != "", trailerCause, t.Cause)
+	add(t.Before != "", trailerBefore, t.Before)
 	add(t.Reshapes, trailerReshape, "true")
 	add(t.Level > 0, trailerLevel, strconv.Itoa(t.Level))
 	return strings.Join(lines, "\n")
@@ -95,6 +98,7 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 		Clusters: strings.Fields(values[trailerClusters]),
 		End:      values[trailerEnd],
 		Cause:    values[trailerCause],
+		Before:   values[trailerBefore],
 		Reshapes: values[trailerReshape] != "",
 	}
 

@@ -261,10 +261,12 @@ type Wave struct {
 
 // Gate says when a region is healthy, by the service's own metrics.
 type Gate struct {
-	Errors     float64       `yaml:"errors" help:"highest percentage of publishes that are refused through no fault of the client"`
+	Errors     float64       `yaml:"errors" help:"highest percentage of users' publishes that are refused through no fault of the client"`
 	Latency    time.Duration `yaml:"latency" help:"highest 99th percentile of the time from publish to acknowledgement"`
 	Reconnects float64       `yaml:"reconnects" help:"highest percentage of connections that the server closes in one minute"`
 	Canary     bool          `yaml:"canary" help:"also send and receive test messages through the region"`
+
+	AllowLockout bool `yaml:"allow_lockout" help:"do not roll back if users are locked out, because the change is meant to refuse them"`
 }
 
 // Values of secrets.certificates (By...), of predictor.autoscaler (Adapter, KEDA, None), and of predictor.mode (Off).

@@ -32,7 +32,7 @@ var seededRand = map[string]bool{"New": true, "NewPCG": true, "NewChaCha8": true
 var pure = []string{
 	"protocol/cluster/idle", "protocol/cluster/experience", "protocol/history", "core/machine", "core/machine/auditlog", "core/room", "core/control", "edge-node/heartbeat",
 	"protocol/cluster/share", "protocol/cluster/headroom", "edge-node/rebalance", "core/impact", "protocol/rights", "protocol/cluster/problem", "core/replica/election",
-	"filter", "filter/alphabet", "filter/fold", "filter/bundle", "filter/corpus", "filter/spam", "federation/region", "fleet/gitops/spec", "fleet/gitops/render", "fleet/gitops/change", "fleet/gitops/quorum",
+	"filter", "filter/alphabet", "filter/fold", "filter/bundle", "filter/corpus", "filter/spam", "federation/region", "fleet/gitops/spec", "fleet/gitops/render", "fleet/gitops/change", "fleet/gitops/quorum", "fleet/gitops/gate",
 	"predictor/series", "predictor/forecast", "predictor/emdarima", "predictor/emd", "predictor/arima", "predictor/capacity",
 	"predictor/hpa", "predictor/signal", "predictor/study/backtest", "predictor/study/sim", "predictor/study/table",
 }

@@ -1,0 +1,104 @@
+package gate
+
+import (
+	"encoding/json"
+	"math"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
+)
+
+const (
+	// baselineLength is how far a baseline looks back.
+	baselineLength = 2 * time.Minute
+	// minBaseline is how long a cluster with users is watched before its wave. An idle controller reads no edges.
+	minBaseline = 5 * time.Second
+	// olderAfter is how long a symptom must have lasted before a wave to be an older problem, and not an election.
+	olderAfter = 2 * experience.Window
+	// minArrivals is the smallest number of arrivals from which a rate is calculated.
+	minArrivals = 5
+)
+
+// A baseline is a cluster's service before its wave. It is stored in Git, where later releases must be able to read it.
+type baseline struct {
+	Users    float64              `json:"users,omitempty"`
+	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
+
+	// Per second.
+	Publishes float64            `json:"publishes,omitempty"`
+	Arrivals  float64            `json:"arrivals,omitempty"`
+	Refusals  map[string]float64 `json:"refusals,omitempty"` // by experience.Reason
+
+	Percent map[string]float64 `json:"percent,omitempty"` // by the name of a bound
+}
+
+// parseBaselines reads a Verdict.Before, such as
+//
+//	{"eu-1":{"users":1200,"publishes":85.2,"arrivals":3.1,"refusals":{"token":0.02}},"us-1":{}}
+//
+// The result is empty if there is none, as in the rollouts of older releases. The verdicts then say so.
+func parseBaselines(text string) (byCluster map[string]*baseline) {
+	if json.Unmarshal([]byte(text), &byCluster) != nil {
+		return nil
+	}
+	return byCluster
+}
+
+// baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.
+func (h *history) baselineMissing() string {
+	for _, symptom := range experience.Symptoms() {
+		if h.symptoms[symptom].present && !h.isOlder(symptom) {
+			return "checking whether the symptom " + string(symptom) + " is older than the change"
+		}
+	}
+	if h.users > 0 && h.newest().at.Sub(h.began) < minBaseline {
+		return "measuring the service before the change"
+	}
+	return ""
+}
+
+func (h *history) isOlder(symptom experience.Symptom) bool {
+	return h.symptoms[symptom].lasted >= min(olderAfter, patienceWith(symptom))
+}
+
+// baseline describes a cluster as it is now. Where the recent counts are too few, it takes those of the edges' lifetimes.
+func (r *round) baseline(h *history) *baseline {
+	recent := h.since(later(r.now.Add(-baselineLength), r.calmSince))
+	recentRates := recent.rates()
+	lifetimeRates := h.lifetimeRates()
+
+	b := &baseline{
+		Users:     h.users,
+		Publishes: rounded(max(recentRates.all.accepted, lifetimeRates.all.accepted)),
+		Arrivals:  rounded(recentRates.arrivals),
+		Refusals:  map[string]float64{},
+		Percent:   map[string]float64{},
+	}
+	if recent.arrivals < minArrivals {
+		b.Arrivals = rounded(lifetimeRates.arrivals)
+	}
+
+	for reason := range experience.NumReasons {
+		if rate := rounded(max(recentRates.refused[reason], lifetimeRates.refused[reason])); rate > 0 {
+			b.Refusals[reason.String()] = rate
+		}
+	}
+	for _, symptom := range experience.Symptoms() {
+		if h.isOlder(symptom) {
+			b.Symptoms = append(b.Symptoms, symptom)
+		}
+	}
+
+	lifetime := measure(h, h.lifetime(), 0)
+	for i, m := range measure(h, recent, r.canary(h.Region, recent.from).Sent) {
+		if m.cases < minMessages && m.bad < experience.MinCases {
+			m = lifetime[i]
+		}
+		if percent := rounded(m.percent); percent > 0 {
+			b.Percent[m.name] = percent
+		}
+	}
+	return b
+}
+
+func rounded(value float64) float64 { return math.Round(value*1000) / 1000 }

@@ -1,0 +1,111 @@
+// Package gatetest simulates the edges of a cluster, for tests of the gate.
+package gatetest
+
+import (
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/gate"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
+)
+
+// reportInterval is how often an edge judges its service.
+const reportInterval = 2 * time.Second
+
+// Edges stands for all edges of a cluster. A test sets the exported fields at any time. Core never tells these edges
+// how many users their predecessors had, so they do not notice a lockout that begins with them.
+type Edges struct {
+	Users  int
+	Old    bool // they do not measure the service, like those of 0.4.0
+	CutOff bool
+
+	// Events per second.
+	Arrivals int // as many users leave
+	Refusals int // of tokens
+	Accepted int // users' messages that are acknowledged at once
+	Slow     int // those that take 2 s
+	Failed   int
+	Dropped  int // connections
+	Canary   int // the canary's messages
+
+	generation int
+	process
+}
+
+// process is what the current edge has counted.
+type process struct {
+	uptime  time.Duration
+	counts  experience.Counts
+	canary  uint64
+	dropped int
+	judge   experience.Judge
+
+	symptoms []experience.Symptom
+}
+
+// Advance lets time pass, in whole seconds.
+func (e *Edges) Advance(duration time.Duration) {
+	for range duration / time.Second {
+		e.uptime += time.Second
+		e.counts.Connects += uint64(e.Arrivals)
+		e.counts.Joins += uint64(e.Arrivals)
+		e.counts.Refused[experience.Token] += uint64(e.Refusals)
+		e.counts.Acks[0] += uint64(e.Accepted)
+		e.counts.Acks[experience.Bucket(2*time.Second)] += uint64(e.Slow)
+		e.counts.Failed += uint64(e.Failed)
+		e.canary += uint64(e.Canary)
+		e.dropped += e.Dropped
+		if e.Old || e.uptime%reportInterval != 0 {
+			continue
+		}
+
+		e.symptoms = nil
+		sample := experience.Sample{At: time.Time{}.Add(e.uptime), Counts: e.counts, Users: e.Users, Stalled: e.CutOff}
+		for _, name := range e.judge.Observe(sample).GetSymptoms() {
+			e.symptoms = append(e.symptoms, experience.Symptom(name))
+		}
+	}
+}
+
+// Replace starts new edges, to which all users reconnect. Some of them are refused once, and give up.
+func (e *Edges) Replace(refused int) {
+	e.generation++
+	e.process = process{}
+	e.Users -= refused
+	e.counts.Connects = uint64(e.Users)
+	e.counts.Joins = uint64(e.Users)
+	e.counts.Refused[experience.Token] = uint64(refused)
+}
+
+// Samples returns what observe.Cluster.Samples would.
+func (e *Edges) Samples() map[string]gate.Sample {
+	withCanary := e.counts
+	withCanary.Acks[0] += e.canary
+
+	sample := gate.Sample{
+		Uptime:      max(e.uptime, time.Second),
+		CutOff:      e.CutOff,
+		Connections: float64(e.Users),
+		Dropped:     float64(e.dropped),
+		Counts:      withCanary,
+		Publishes:   messages(withCanary),
+	}
+	if e.Canary > 0 {
+		sample.Connections += 2
+	}
+	if !e.Old {
+		sample.Service = &gate.Service{Users: float64(e.Users), Symptoms: e.symptoms, Messages: messages(e.counts)}
+	}
+	return map[string]gate.Sample{strconv.Itoa(e.generation): sample}
+}
+
+func messages(counts experience.Counts) gate.Messages {
+	within, accepted := counts.Acks.Cumulative()
+	m := gate.Messages{Accepted: float64(accepted), Failed: float64(counts.Failed)}
+	for _, upTo := range []float64{0.01, 1, 2} {
+		m.Latency = append(m.Latency, gate.Bucket{UpTo: upTo, Count: float64(within[upTo])})
+	}
+	m.Latency = append(m.Latency, gate.Bucket{UpTo: math.Inf(1), Count: m.Accepted})
+	return m
+}

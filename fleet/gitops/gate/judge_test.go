@@ -1,0 +1,334 @@
+package gate_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/gate"
+	"github.com/barrage-im/barrage/fleet/gitops/gate/gatetest"
+)
+
+const (
+	promptly = time.Minute
+	oneSoak  = 11 * time.Minute
+	never    = 22 * time.Minute
+)
+
+// A scenario is a change, with what happens around it.
+type scenario struct {
+	before func(w *world)
+	change func(w *world) // nil: the edges are replaced, and all users come back
+	within time.Duration
+	want   []string
+}
+
+func (s scenario) run(t *testing.T) {
+	t.Helper()
+	forReleases(t, func(w *world, oldAfter bool) {
+		if s.before != nil {
+			s.before(w)
+		}
+		w.move(func() {
+			w.eu.Old = oldAfter
+			if s.change == nil {
+				w.eu.Replace(0)
+			} else {
+				s.change(w)
+			}
+		})
+		w.want(s.within, s.want...)
+	})
+}
+
+// lockOut refuses every user once. The region then looks idle.
+func lockOut(w *world) {
+	w.eu.Replace(w.eu.Users)
+	w.eu.Arrivals = 0
+	w.eu.Accepted = 0
+}
+
+func endShow(edges *gatetest.Edges) {
+	edges.Users = 10
+	edges.Arrivals = 0
+	edges.Accepted = 1
+}
+
+func TestLockoutFails(t *testing.T) {
+	lockedOut := []string{"failed: users are locked out", "(reason: token)"}
+
+	for name, s := range map[string]scenario{
+		"users give up": {change: lockOut, within: promptly, want: []string{"failed: users are locked out: 0 are served, 1000 were before, and 1000 attempts"}},
+		"users move to other regions": {within: promptly, want: lockedOut, change: func(w *world) {
+			lockOut(w)
+			w.us.Users += 500
+			w.ap.Users += 500
+		}},
+		"no soak":    {before: func(w *world) { w.soak = 0 }, change: lockOut, within: promptly, want: lockedOut},
+		"no bounds":  {before: func(w *world) { w.rules = gate.Rules{} }, change: lockOut, within: promptly, want: lockedOut},
+		"one region": {before: func(w *world) { w.us = nil }, change: lockOut, within: promptly, want: lockedOut},
+		"last wave": {within: promptly, want: lockedOut, change: lockOut, before: func(w *world) {
+			w.phases["us"] = gate.Changed
+			w.phases["ap"] = gate.Changed
+		}},
+		"ten users": {before: func(w *world) { *w.eu = gatetest.Edges{Users: 10, Old: w.eu.Old} }, change: lockOut, within: promptly, want: lockedOut},
+		"a fifth of the users, and no soak": {
+			before: func(w *world) { w.soak = 0 }, change: func(w *world) { w.eu.Replace(200) }, within: 3 * time.Minute, want: lockedOut,
+		},
+		"the old edges drain slowly, and no soak": {before: func(w *world) { w.soak = 0 }, within: 2 * time.Minute, want: lockedOut, change: func(w *world) {
+			w.eu.Users = 0
+			lockOut(w)
+			w.eu.Refusals = 10
+		}},
+		"connected users stay, and no soak": {before: func(w *world) { w.soak = 0 }, within: 3 * time.Minute, want: lockedOut, change: func(w *world) {
+			w.eu.Replace(0)
+			w.eu.Refusals = w.eu.Arrivals
+			w.eu.Arrivals = 0
+		}},
+		"it begins during the soak": {within: 8 * time.Minute, want: []string{"failed: ", "locked"}, change: func(w *world) {
+			w.at(5*time.Minute, func() {
+				w.eu.Refusals = w.eu.Arrivals
+				w.eu.Arrivals = 0
+			})
+		}},
+		"the controller restarts": {within: 2 * promptly, want: lockedOut, change: func(w *world) {
+			lockOut(w)
+			w.at(10*time.Second, func() { w.judge = &gate.Judge{} })
+		}},
+		"during a peak": {within: promptly, want: lockedOut, change: func(w *world) {
+			lockOut(w)
+			w.eu.Accepted = 1000 // from back ends
+		}},
+		"it is intended": {before: func(w *world) { w.rules.AllowLockout = true }, change: lockOut, within: oneSoak, want: []string{"passed: 0 users, 1000 before", "lockouts are allowed"}},
+	} {
+		t.Run(name, s.run)
+	}
+}
+
+func TestGoodChangePasses(t *testing.T) {
+	passed := []string{"passed: "}
+
+	for name, s := range map[string]scenario{
+		"nothing happens": {within: oneSoak, want: []string{"passed: 1000 users, 1000 before the wave", "the canary's figures"}},
+		"no soak":         {before: func(w *world) { w.soak = 0 }, within: 20 * time.Second, want: passed},
+		"one region":      {before: func(w *world) { w.us = nil }, within: oneSoak, want: passed},
+		"no users": {
+			before: func(w *world) { *w.eu = gatetest.Edges{Old: w.eu.Old} }, within: oneSoak,
+			want: []string{"passed: 0 users, 0 before the wave; without users, it is judged by its canary"},
+		},
+		"only viewers": {before: func(w *world) { w.eu.Accepted = 0 }, within: oneSoak, want: passed},
+		"a show ends": {within: 13 * time.Minute, want: []string{"passed: 10 users, 1000 before"}, change: func(w *world) {
+			endShow(w.eu)
+			w.eu.Replace(0)
+		}},
+		"a show ends, and a bot goes on": {before: func(w *world) { w.eu.Refusals = 20 }, within: 13 * time.Minute, want: passed, change: func(w *world) {
+			endShow(w.eu)
+			w.eu.Replace(0)
+		}},
+		"a show ends everywhere, and a bot begins": {within: 13 * time.Minute, want: passed, change: func(w *world) {
+			for _, edges := range w.regions() {
+				endShow(edges)
+			}
+			w.eu.Replace(0)
+			w.eu.Refusals = 20
+		}},
+		"a show ends, and a scanner passes by": {within: 13 * time.Minute, want: passed, change: func(w *world) {
+			w.eu.Replace(0)
+			w.at(3*time.Minute, func() { endShow(w.eu) })
+			w.at(5*time.Minute, func() { w.eu.Refusals = 500 })
+			w.at(5*time.Minute+every, func() { w.eu.Refusals = 0 })
+		}},
+		"a bot begins": {within: 13 * time.Minute, want: passed, change: func(w *world) {
+			w.eu.Replace(0)
+			w.eu.Refusals = 50
+		}},
+		"a peak is served": {within: oneSoak, want: passed, change: func(w *world) {
+			w.eu.Replace(0)
+			w.eu.Users *= 5
+			w.eu.Accepted *= 10
+		}},
+		"a leader is elected": {within: oneSoak, want: passed, change: func(w *world) {
+			w.eu.Replace(0)
+			w.at(30*time.Second, func() { w.eu.Slow = 100 })
+			w.at(35*time.Second, func() { w.eu.Slow = 0 })
+		}},
+		"a core node stops": {within: oneSoak, want: passed, change: func(w *world) {
+			w.eu.Replace(0)
+			w.at(8*time.Minute, func() { w.eu.CutOff = true })
+			w.at(8*time.Minute+every, func() { w.eu.CutOff = false })
+		}},
+		"an older problem": {within: oneSoak, want: []string{"passed: ", "as before the wave, ", "symptom failing"}, before: func(w *world) {
+			w.eu.Failed = 5
+			w.eu.Slow = 30
+		}},
+		"an older problem that is minutes old": {within: oneSoak, want: []string{"passed: ", "as before the wave, "}, before: func(w *world) {
+			w.pass(20 * time.Minute)
+			w.eu.Failed = 5
+		}},
+		"an older problem, and the controller restarts": {before: func(w *world) { w.eu.Failed = 5 }, within: 17 * time.Minute, want: passed, change: func(w *world) {
+			w.eu.Replace(0)
+			w.at(5*time.Minute, func() { w.judge = &gate.Judge{} })
+		}},
+		"a generous bound": {before: func(w *world) { w.rules.Latency = 3 * time.Second }, within: oneSoak, want: passed, change: func(w *world) {
+			w.eu.Replace(0)
+			w.eu.Slow = 50
+		}},
+		"the rollout has recorded no baseline": {within: oneSoak, want: []string{"passed: 1000 users, and no reading from before the wave"}, change: func(w *world) {
+			w.eu.Replace(0)
+			w.before = ""
+		}},
+	} {
+		t.Run(name, s.run)
+	}
+}
+
+func TestWorseServiceFails(t *testing.T) {
+	replaceAnd := func(harm func(w *world)) func(w *world) {
+		return func(w *world) {
+			w.eu.Replace(0)
+			harm(w)
+		}
+	}
+
+	for name, s := range map[string]scenario{
+		"errors":     {change: replaceAnd(func(w *world) { w.eu.Failed = 1 }), within: promptly, want: []string{"failed: 0.99 % of", "publishes are refused, 0.5 % at most"}},
+		"latency":    {change: replaceAnd(func(w *world) { w.eu.Slow = 3 }), within: promptly, want: []string{"failed: ", "take more than 500ms"}},
+		"reconnects": {change: replaceAnd(func(w *world) { w.eu.Dropped = 1 }), within: promptly, want: []string{"failed: 6.00 % of 1000 connections end a minute"}},
+		"no soak":    {before: func(w *world) { w.soak = 0 }, change: replaceAnd(func(w *world) { w.eu.Failed = 1 }), within: promptly, want: []string{"failed: "}},
+		"no bounds": {
+			before: func(w *world) { w.rules = gate.Rules{} }, change: replaceAnd(func(w *world) { w.eu.Slow = 50 }),
+			within: promptly, want: []string{"failed: edges report the symptom slow"},
+		},
+		"an older problem grows": {
+			before: func(w *world) { w.eu.Failed = 2 }, change: replaceAnd(func(w *world) { w.eu.Failed = 10 }),
+			within: promptly, want: []string{"failed: 9.09 %"},
+		},
+		"the canary does not dilute errors": {
+			before: func(w *world) {
+				w.rules.Errors = 40
+				w.eu.Accepted = 1
+			},
+			change: replaceAnd(func(w *world) { w.eu.Failed = 1 }), within: promptly, want: []string{"failed: 50.00 %"},
+		},
+		"the canary loses a message": {change: replaceAnd(func(w *world) { w.canary.Faults = []string{"lost"} }), within: 0, want: []string{"failed: lost"}},
+		"the canary is late":         {change: replaceAnd(func(w *world) { w.canary.Delays = []string{"late"} }), within: promptly, want: []string{"failed: late"}},
+		"all regions suffer for good": {within: 7 * time.Minute, want: []string{"failed: "}, change: replaceAnd(func(w *world) {
+			for _, edges := range w.regions() {
+				edges.Failed = 10
+			}
+		})},
+	} {
+		t.Run(name, s.run)
+	}
+}
+
+// Harm that may have another cause neither fails a change nor lets it pass.
+func TestSoakStartsAgainAfterAnotherCause(t *testing.T) {
+	for name, tc := range map[string]struct {
+		set   func(w *world, on int)
+		lasts time.Duration
+	}{
+		"a peak of users": {lasts: 8 * time.Minute, set: func(w *world, on int) {
+			w.eu.Users = 1000 + 2000*on
+			w.eu.Slow = 50 * on
+		}},
+		"a peak of messages": {lasts: 8 * time.Minute, set: func(w *world, on int) {
+			w.eu.Accepted = 100 + 400*on
+			w.eu.Failed = 50 * on
+		}},
+		"an outage in all regions": {lasts: 3 * time.Minute, set: func(w *world, on int) {
+			for _, edges := range w.regions() {
+				edges.Failed = 10 * on
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forReleases(t, func(w *world, oldAfter bool) {
+				const begins = 2 * time.Minute
+				w.move(func() {
+					w.eu.Old = oldAfter
+					w.eu.Replace(0)
+				})
+				w.at(begins, func() { tc.set(w, 1) })
+				w.at(begins+tc.lasts, func() { tc.set(w, 0) })
+
+				w.want(begins+tc.lasts+oneSoak, "passed: ")
+				if w.soakFrom < begins+tc.lasts-time.Minute {
+					w.t.Errorf("the soak began at %s, want it after the harm", w.soakFrom)
+				}
+			})
+		})
+	}
+}
+
+func TestMissingMeasurements(t *testing.T) {
+	denied := errors.New("access denied")
+
+	for name, s := range map[string]scenario{
+		"bounds need the edges": {before: func(w *world) { w.readErr = denied }, within: never, want: []string{"waits: access denied"}},
+		"no bounds need none": {within: 0, want: []string{"passed: the edges were not checked: access denied"}, before: func(w *world) {
+			w.readErr = denied
+			w.rules = gate.Rules{}
+			w.soak = 0
+		}},
+		"the canary counts without the edges": {within: 0, want: []string{"failed: lost"}, before: func(w *world) {
+			w.readErr = denied
+			w.canary.Faults = []string{"lost"}
+		}},
+		"neither users nor a canary": {within: never, want: []string{"waits: 0 publishes of 1 edges; 50 are needed"}, before: func(w *world) {
+			w.rules.Canary = false
+			*w.eu = gatetest.Edges{Old: w.eu.Old}
+		}},
+		"the canary does not connect": {change: func(w *world) { w.eu.Canary = 0 }, within: never, want: []string{"waits: no canary runs"}},
+		"an idle edge is cut off": {
+			before: func(w *world) { *w.eu = gatetest.Edges{Old: w.eu.Old} },
+			change: func(w *world) {
+				w.eu.CutOff = true
+				w.rules.Canary = false
+				w.eu.Canary = 0
+			},
+			within: never, want: []string{"waits: 1 of 1 edges are cut off from core"},
+		},
+	} {
+		t.Run(name, s.run)
+	}
+}
+
+func TestUpdateElsewhereMayDelayMessages(t *testing.T) {
+	w := newWorld(t)
+	w.move(func() { w.eu.Replace(0) })
+
+	w.at(time.Minute, func() {
+		w.phases["us"] = gate.Updating
+		w.eu.Slow = 50
+	})
+	w.at(5*time.Minute, func() {
+		w.phases["us"] = gate.Changed
+		w.eu.Slow = 0
+	})
+	w.want(oneSoak, "passed: ")
+}
+
+func TestSymptomOfOneEdgeAmongManyIsNotTheChange(t *testing.T) {
+	for late, wantBroken := range map[int]bool{1: false, 3: true} {
+		edges := map[string]gate.Sample{}
+		for i, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {
+			service := &gate.Service{Users: 100}
+			if i < late {
+				service.Symptoms = append(service.Symptoms, "late")
+			}
+			edges[name] = gate.Sample{Service: service}
+		}
+
+		var judge gate.Judge
+		var verdict gate.Verdict
+		for step := range 20 {
+			now := time.Unix(1e9, 0).Add(time.Duration(step) * every)
+			verdict = judge.Observe(now, []gate.Reading{{Cluster: "eu", Phase: gate.Changed, Edges: edges}}, nil)["eu"]
+		}
+
+		if !verdict.Known || (len(verdict.Broken) > 0) != wantBroken {
+			t.Errorf("%d of 8 edges are late: got %+v, want broken %t", late, verdict, wantBroken)
+		}
+	}
+}

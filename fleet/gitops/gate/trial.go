@@ -1,0 +1,300 @@
+package gate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
+)
+
+const (
+	// A peak has at least these factors and these margins above the baseline.
+	peakUsersFactor     = 1.25
+	peakUsersMargin     = 20
+	peakPublishesFactor = 2
+	peakPublishesMargin = 10 // per second
+	// aftermath is how long a peak or the trouble of other regions still explains harm when it has ended.
+	aftermath = time.Minute
+
+	// maxShared is how long a harm is waited out that unchanged regions have too. All regions share core, so the
+	// change may be its cause after all.
+	maxShared = 5 * time.Minute
+	// maxPause is how long a soak continues while a new period has too few measurements.
+	maxPause = time.Minute
+)
+
+// A trial is the evaluation of one changed cluster.
+type trial struct {
+	commit    string
+	readyAt   time.Time
+	baselines map[string]*baseline // of the clusters that were unchanged before the commit
+	audience  audience
+
+	from        time.Time // where the period for the bounds begins
+	calmFrom    time.Time // the same for the canary's faults, which get no second look
+	disturbed   bool      // in the previous round
+	secondLook  bool      // a bound was broken, and the period has begun again
+	measured    bool      // there have been enough measurements since the soak last had to start again
+	peakAt      time.Time // the last time of a peak
+	sharedAt    time.Time // when unchanged regions last suffered too
+	sharedSince time.Time // zero: no harm is being waited out
+	cutOff      persistence
+}
+
+func newTrial(reading Reading, now time.Time) *trial {
+	t := &trial{commit: reading.Commit, readyAt: now, baselines: parseBaselines(reading.Before), from: now, calmFrom: now}
+	t.audience.before = t.baselineOf(reading.Cluster)
+	return t
+}
+
+// baselineOf returns an empty baseline if there is none. Every problem then counts as new.
+func (t *trial) baselineOf(cluster string) *baseline {
+	return cmp.Or(t.baselines[cluster], &baseline{})
+}
+
+func (t *trial) verdict(r *round, h *history) Verdict {
+	// The delays that an update causes must not count afterwards either.
+	if t.disturbed && !r.disturbed {
+		t.from = r.now
+		t.calmFrom = r.now
+		t.secondLook = false
+	}
+	t.disturbed = r.disturbed
+	t.notePeak(r, h)
+
+	p := h.since(t.from)
+	var canary CanaryResult
+	if h.Rules.Canary {
+		if all := r.canary(h.Region, t.calmFrom); len(all.Faults) > 0 {
+			return Verdict{Known: true, Broken: slices.Concat(all.Faults, all.Delays), Figures: all.Figures}
+		}
+		canary = r.canary(h.Region, p.from)
+	}
+
+	harms, older, doubt := t.findHarms(r, h, p, canary)
+	figures := t.figures(h, p, canary, older)
+
+	looksLongEnough := t.secondLook && p.length >= experience.Window
+	confirmed := slices.DeleteFunc(slices.Clone(harms), func(found harm) bool { return !found.lasting && (!found.counted || !looksLongEnough) })
+	switch {
+	case len(confirmed) > 0:
+		return t.blame(r, confirmed, figures)
+	case !t.secondLook && slices.ContainsFunc(harms, func(found harm) bool { return found.counted }):
+		// One election can break a bound. Let it pass, and count again.
+		t.secondLook = true
+		t.from = r.now.Add(experience.Window)
+		fallthrough
+	case len(harms) > 0:
+		return t.wait("checking whether this lasts: " + harms[0].text)
+	}
+
+	if missing := t.missing(h, p, canary); missing != "" {
+		isPause := r.now.Sub(t.from) < maxPause || t.cutOff.present && t.cutOff.lasted < experience.Window
+		t.measured = t.measured && isPause
+		return t.wait(missing)
+	}
+
+	t.measured = true
+	t.sharedSince = time.Time{}
+	return Verdict{Known: true, Figures: figures, Hold: doubt}
+}
+
+// wait returns a verdict that keeps the rollout from going on. A soak that has begun continues.
+func (t *trial) wait(why string) Verdict {
+	return Verdict{Known: t.measured, Figures: why, Hold: why}
+}
+
+// findHarms collects the harms from the edges' metrics and from the canary.
+func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (harms []harm, older []string, doubt string) {
+	before := t.baselineOf(h.Cluster)
+	if len(h.Edges) > 0 {
+		harms, older = r.findHarms(h, p, before)
+	}
+
+	// An edge that cannot be read looks like a loss of users.
+	if h.Err == nil && !h.Rules.AllowLockout && !slices.Contains(before.Symptoms, experience.LockedOut) {
+		var lockouts []harm
+		lockouts, doubt = t.audience.check(h, r.now.Sub(t.readyAt), t.audienceShare(r))
+		harms = append(lockouts, harms...)
+	}
+
+	// The canary suffers from an older problem as users do, except from a lockout.
+	hadTrouble := slices.ContainsFunc(before.Symptoms, func(symptom experience.Symptom) bool { return symptom != experience.LockedOut })
+	for _, delay := range canary.Delays {
+		if hadTrouble {
+			older = append(older, delay)
+		} else {
+			harms = append(harms, harm{text: delay, counted: true})
+		}
+	}
+	return harms, older, doubt
+}
+
+// audienceShare returns how much of their audience the unchanged regions have kept. It is at most 1, because their
+// new users may be those that the changed region has refused.
+func (t *trial) audienceShare(r *round) float64 {
+	var before, now float64
+	for _, clusters := range r.controls {
+		for _, h := range clusters {
+			before += t.baselineOf(h.Cluster).Users
+			now += h.users
+		}
+	}
+
+	if now >= before || before < minMissing {
+		return 1
+	}
+	return now / before
+}
+
+// notePeak records whether the cluster has much more to do than before. It counts only successes, because a broken
+// version makes clients try more often.
+func (t *trial) notePeak(r *round, h *history) {
+	before := t.baselines[h.Cluster]
+	if before == nil {
+		return
+	}
+
+	publishes := h.last(experience.Window).rates().all.accepted
+	moreUsers := h.users >= max(peakUsersFactor*before.Users, before.Users+peakUsersMargin)
+	morePublishes := publishes >= max(peakPublishesFactor*before.Publishes, before.Publishes+peakPublishesMargin)
+	if moreUsers || morePublishes {
+		t.peakAt = r.now
+	}
+}
+
+// blame fails the change, unless all harms may have another cause. Then the change can be neither trusted nor
+// blamed, and its soak starts again when they have ended.
+func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
+	var broken []string
+	var excused string
+	for _, found := range harms {
+		if excuse := t.excuse(r, found); excuse != "" {
+			excused = found.text + "; " + excuse
+		} else {
+			broken = append(broken, found.text)
+		}
+	}
+	if len(broken) > 0 {
+		return Verdict{Known: true, Broken: broken, Figures: figures}
+	}
+
+	t.from = r.now
+	t.secondLook = false
+	t.measured = false
+	return t.wait(excused)
+}
+
+// excuse returns another possible cause of a harm; empty: there is none.
+func (t *trial) excuse(r *round, found harm) string {
+	if !found.lockout && r.now.Sub(t.peakAt) < aftermath {
+		return "the load is much higher than before, so the rollout waits"
+	}
+
+	if t.isShared(r, found) {
+		t.sharedAt = r.now
+	}
+	if r.now.Sub(t.sharedAt) >= aftermath {
+		return ""
+	}
+
+	t.sharedSince = cmp.Or(t.sharedSince, r.now)
+	if !found.lockout && r.now.Sub(t.sharedSince) >= maxShared {
+		return ""
+	}
+	return "unchanged regions suffer too, so the rollout waits"
+}
+
+// isShared reports whether most unchanged regions with users have a new harm of the same sort.
+func (t *trial) isShared(r *round, found harm) bool {
+	isSameSort := func(other harm) bool { return other.lockout == found.lockout }
+
+	var inUse, harmed int
+	for _, clusters := range r.controls {
+		var hasUsers, isHarmed bool
+		for _, h := range clusters {
+			before := t.baselineOf(h.Cluster)
+			harms, _ := r.findHarms(h, h.since(t.from), before)
+			hasUsers = hasUsers || h.users > 0 || before.Users > 0
+			isHarmed = isHarmed || slices.ContainsFunc(harms, isSameSort)
+		}
+
+		if hasUsers {
+			inUse++
+		}
+		if hasUsers && isHarmed {
+			harmed++
+		}
+	}
+	return 2*harmed > inUse
+}
+
+// missing says which measurements the change still needs to pass; empty: none.
+func (t *trial) missing(h *history, p period, canary CanaryResult) string {
+	cutOff := 0
+	for _, sample := range h.Edges {
+		if sample.CutOff {
+			cutOff++
+		}
+	}
+	t.cutOff.update(cutOff > 0, h.elapsed, experience.Window)
+
+	rules := h.Rules
+	messages, _ := p.messages(canary.Sent)
+	publishes := messages.accepted + messages.failed
+	tooFew := (rules.Errors > 0 || rules.Latency > 0) && publishes < minMessages
+	hasUsers := h.users > 0 || t.baselineOf(h.Cluster).Users > 0
+
+	switch {
+	case h.Err != nil && rules.hasBounds(): // without bounds, the right to read edges is optional
+		return h.Err.Error()
+	case len(h.Edges) == 0 && rules.hasBounds():
+		return "it has no edge"
+	case cutOff > 0: // their clients have left, so they count no errors
+		return fmt.Sprintf("%d of %d edges are cut off from core", cutOff, len(h.Edges))
+	case rules.Canary && !canary.Known && len(canary.Delays) == 0:
+		return canary.Figures
+	case tooFew && !rules.Canary:
+		return fmt.Sprintf("%.0f publishes of %d edges; %d are needed to judge, or gate.canary", publishes, len(h.Edges), minMessages)
+	case p.length < experience.Window && (hasUsers || tooFew) && h.Err == nil, p.length == 0 && rules.hasBounds():
+		return "measuring the service"
+	}
+	return ""
+}
+
+// figures describes the measurements for the rollout's record.
+func (t *trial) figures(h *history, p period, canary CanaryResult, older []string) string {
+	var parts []string
+	before := t.baselines[h.Cluster]
+	switch {
+	case h.Err != nil:
+		parts = append(parts, "the edges were not checked: "+h.Err.Error())
+	case before == nil:
+		parts = append(parts, fmt.Sprintf("%.0f users, and no reading from before the wave", h.users))
+	default:
+		parts = append(parts, fmt.Sprintf("%.0f users, %.0f before the wave", h.users, before.Users))
+	}
+
+	if h.Err == nil && h.users == 0 && h.Rules.Canary {
+		parts = append(parts, "without users, it is judged by its canary")
+	}
+	for _, m := range measure(h, p, canary.Sent) {
+		if !slices.Contains(older, m.text) {
+			parts = append(parts, m.text)
+		}
+	}
+	if h.Rules.Canary {
+		parts = append(parts, canary.Figures)
+	}
+
+	for _, problem := range older {
+		parts = append(parts, "as before the wave, "+problem)
+	}
+	if h.Rules.AllowLockout {
+		parts = append(parts, "lockouts are allowed")
+	}
+	return strings.Join(parts, "; ")
+}
