@@ -25,8 +25,8 @@ GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
 VULNCHECK  := $(TOOLS)/govulncheck@v1.10.0
 export GOTESTSUM
 
-# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS and Dart into TOOLS.
-export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin
+# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS, Dart and Gitea into TOOLS.
+export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/gitea/bin
 
 ##@ Every day
 .PHONY: run test test-failed check lint gen help

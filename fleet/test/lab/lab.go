@@ -188,7 +188,7 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 	if err := registry.Up(l.registry()); err != nil {
 		return err
 	}
-	if err := gitserver.Up(l.self, l.git()); err != nil {
+	if err := l.git().Up(ctx); err != nil {
 		return err
 	}
 	if err := names.Up(l.self, l.names()); err != nil {
@@ -305,7 +305,7 @@ func (l *Lab) Down(ctx context.Context) error {
 	})
 
 	err = errors.Join(err,
-		names.Down(l.names()), gitserver.Down(l.git()), registry.Down(l.registry()), daemon.Stop(l.state, "wan", grace),
+		names.Down(l.names()), l.git().Down(), registry.Down(l.registry()), daemon.Stop(l.state, "wan", grace),
 		sweep(ctx), network.Down(), node.RemoveLeft(), unmountDisks(l.disks()), restoreHost(l.path("host.json")))
 	if err != nil {
 		return err // the state is kept, so that down can be tried again
@@ -583,8 +583,11 @@ func (l *Lab) balancer(r plan.Region) string {
 func (l *Lab) disks() string           { return l.path("disks") }
 func (l *Lab) registry() string        { return l.path("registry") }
 func (l *Lab) names() string           { return l.path("names") }
-func (l *Lab) git() string             { return l.path("git") }
 func (l *Lab) path(name string) string { return filepath.Join(l.state, name) }
+
+func (l *Lab) git() gitserver.Server {
+	return gitserver.Server{Dir: l.path("git"), Client: registry.Client()}
+}
 
 // each runs f for all elements at the same time, and joins the errors.
 func each[T any](all []T, f func(T) error) error {

@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -48,7 +49,7 @@ const usage = `usage: lab [--state DIR] [--source DIR] COMMAND
                                      set the rule for packets between two regions
   heal                               remove all rules and reconnect all regions
   push LAYOUT NAME:TAG               push an OCI layout to the registry
-  repository NAME                    make a Git repository, print its URL
+  repository NAME [--private]        make a Git repository, print its URL
   name HOST ADDRESS                  point a name below example.com at an address
 `
 
@@ -115,8 +116,6 @@ func internal(ctx context.Context, args []string, log io.Writer) (bool, error) {
 	switch args[0] {
 	case node.InitCommand:
 		return true, node.Init(args[1], log) //nolint:contextcheck // the init process of a node ends only by a signal
-	case gitserver.Command:
-		return true, gitserver.Serve(ctx, args[1])
 	case balancer.Command:
 		return true, balancer.Serve(ctx, args[1], log)
 	case volumes.Command:
@@ -192,12 +191,13 @@ var commands = []command{
 		}
 		return names.Set(lab.names(), args[0], args[1])
 	}},
-	{"repository", 1, "NAME", func(ctx context.Context, lab *Lab, args []string, s streams) error {
-		url, err := gitserver.Create(ctx, lab.git(), args[0])
-		if err == nil {
-			fmt.Fprintln(s.out, url)
+	{"repository", 1, "NAME [--private]", func(ctx context.Context, lab *Lab, args []string, s streams) error {
+		private := slices.Contains(args[1:], "--private")
+		if err := lab.git().Create(ctx, args[0], private); err != nil {
+			return err
 		}
-		return err
+		fmt.Fprintln(s.out, gitserver.URL(args[0]))
+		return nil
 	}},
 }
 

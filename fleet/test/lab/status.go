@@ -12,7 +12,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/test/lab/gitserver"
 	"github.com/barrage-im/barrage/fleet/test/lab/registry"
 	"github.com/barrage-im/barrage/fleet/test/lab/wan"
 )
@@ -55,7 +54,7 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 		return Status{}, err
 	}
 
-	s := Status{Registry: registry.Running(l.registry()), Git: gitserver.Running(l.git())}
+	s := Status{Registry: registry.Running(l.registry()), Git: l.git().Running()}
 	router, err := wan.Get(ctx, l.state)
 	if err == nil {
 		s.WAN = router

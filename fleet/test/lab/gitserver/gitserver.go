@@ -1,20 +1,17 @@
 //go:build linux
 
-// Package gitserver serves Git repositories over smart HTTP through git's own
-// http-backend, at plan.Git. Anyone in the lab may read and push.
+// Package gitserver runs Gitea for the lab's repositories, over plain HTTP at plan.Git.
 package gitserver
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"io/fs"
 	"net/http"
-	"net/http/cgi"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -22,78 +19,133 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
-// Command is the lab's subcommand that runs the server. Its only argument is the folder.
-const Command = "git-serve"
+// The server's accounts.
+const (
+	Person     = "ann"   // owns the repositories
+	Controller = "fleet" // may push to them
+)
 
 const name = "git"
 
-// Up starts the server unless it is already running. Repositories are below
-// dir/repositories.
-func Up(self, dir string) error {
-	if err := os.MkdirAll(filepath.Join(dir, "repositories"), 0o755); err != nil {
-		return err
-	}
-	_, err := daemon.Ensure(daemon.Spec{
-		Dir: dir, Name: name, Netns: plan.World, Args: []string{self, Command, dir},
-	})
-	return err
+// Gitea runs as root, like the rest of the lab. It contacts nothing outside of the lab.
+const configText = `I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
+WORK_PATH = %s
+
+[server]
+HTTP_ADDR = %s
+HTTP_PORT = %s
+ROOT_URL = http://%s/
+DISABLE_SSH = true
+OFFLINE_MODE = true
+
+[database]
+DB_TYPE = sqlite3
+SQLITE_JOURNAL_MODE = WAL
+
+[security]
+INSTALL_LOCK = true
+
+[webhook]
+ALLOWED_HOST_LIST = private
+
+[cron.update_checker]
+ENABLED = false
+
+[log]
+LEVEL = Warn
+`
+
+// A Server keeps everything in Dir.
+type Server struct {
+	Dir    string
+	Client *http.Client // reaches plan.Git
 }
 
-// Running reports whether the server is running.
-func Running(dir string) bool { return daemon.Alive(dir, name) }
-
-// Down stops the server.
-func Down(dir string) error { return daemon.Stop(dir, name, time.Second) }
-
-var repository = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
-
-// Create makes an empty repository with the branch main, unless it exists, and returns
-// its URL in the lab.
-func Create(ctx context.Context, dir, repo string) (string, error) {
-	if !repository.MatchString(repo) {
-		return "", fmt.Errorf("repository %q: want lower-case letters, digits and dashes", repo)
+// Up starts the server unless it is already running, and waits until it responds.
+func (s Server) Up(ctx context.Context) error {
+	program, err := exec.LookPath("gitea")
+	if err != nil {
+		return fmt.Errorf("%w; make lab-up installs it into bin/tools/gitea/bin", err)
 	}
 
-	path := filepath.Join(dir, "repositories", repo+".git")
-	for _, args := range [][]string{
-		{"init", "--quiet", "--bare", "--initial-branch=main", path},
-		{"-C", path, "config", "http.receivepack", "true"},
-	} {
-		if out, err := exec.CommandContext(ctx, "git", args...).CombinedOutput(); err != nil {
-			return "", fmt.Errorf("git %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+	if _, err := s.Token(Controller); errors.Is(err, fs.ErrNotExist) {
+		if err := s.install(ctx, program); err != nil {
+			return err
 		}
 	}
-	return URL(repo), nil
+
+	spec := daemon.Spec{Dir: s.Dir, Name: name, Netns: plan.World, Args: []string{program, "web", "--config", s.config()}}
+	if _, err := daemon.Ensure(spec); err != nil {
+		return err
+	}
+
+	for {
+		err := s.Call(ctx, http.MethodGet, "/version", nil, nil)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil || !s.Running() {
+			return fmt.Errorf("gitea: %w: %s", err, daemon.Tail(s.Dir, name))
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
-// URL returns the URL of a repository in the lab.
-func URL(repo string) string { return "http://" + plan.Git + "/" + repo + ".git" }
-
-// Serve serves the repositories below dir until ctx is done.
-func Serve(ctx context.Context, dir string) error {
-	backend, err := exec.CommandContext(ctx, "git", "--exec-path").Output()
-	if err != nil {
-		return fmt.Errorf("git --exec-path: %w", err)
-	}
-	handler := &cgi.Handler{
-		Path: filepath.Join(strings.TrimSpace(string(backend)), "git-http-backend"),
-		Env: []string{
-			"GIT_PROJECT_ROOT=" + filepath.Join(dir, "repositories"), "GIT_HTTP_EXPORT_ALL=1", "REMOTE_USER=lab",
-			// The repositories may belong to a different user than the one who runs the
-			// server.
-			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=safe.directory", "GIT_CONFIG_VALUE_0=*",
-		},
-	}
-
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", plan.Git)
-	if err != nil {
+// install creates the configuration, the database and the accounts. The controller's token is written last.
+func (s Server) install(ctx context.Context, program string) error {
+	if err := errors.Join(os.RemoveAll(s.Dir), os.MkdirAll(s.Dir, 0o755)); err != nil {
 		return err
 	}
-	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
-	stop := context.AfterFunc(ctx, func() { server.Close() })
-	defer stop()
-	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+	host, port, _ := strings.Cut(plan.Git, ":")
+	if err := os.WriteFile(s.config(), fmt.Appendf(nil, configText, s.Dir, host, port, plan.Git), 0o600); err != nil {
 		return err
+	}
+
+	gitea := func(args ...string) (string, error) {
+		cmd := exec.CommandContext(ctx, program, append([]string{"--config", s.config()}, args...)...)
+		cmd.Env = append(os.Environ(), "HOME="+s.Dir)
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			return "", fmt.Errorf("gitea %s: %w: %s", strings.Join(args, " "), err, out)
+		}
+		return string(out), nil
+	}
+	if _, err := gitea("migrate"); err != nil {
+		return err
+	}
+
+	for _, user := range []string{Person, Controller} {
+		_, err := gitea("admin", "user", "create", "--username", user, "--email", Email(user), "--random-password", "--must-change-password=false")
+		if err != nil {
+			return err
+		}
+
+		out, err := gitea("admin", "user", "generate-access-token", "--username", user, "--scopes", "all", "--raw")
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(s.tokenFile(user), []byte(strings.TrimSpace(out)), 0o600); err != nil {
+			return err
+		}
 	}
 	return nil
 }
+
+// Running reports whether the server is running.
+func (s Server) Running() bool { return daemon.Alive(s.Dir, name) }
+
+// Down stops the server.
+func (s Server) Down() error { return daemon.Stop(s.Dir, name, 2*time.Second) }
+
+// Token returns an account's token, which Git takes as the password.
+func (s Server) Token(user string) (string, error) {
+	token, err := os.ReadFile(s.tokenFile(user))
+	return string(token), err
+}
+
+// Email returns an account's address.
+func Email(user string) string { return user + "@" + plan.Zone }
+
+func (s Server) config() string { return filepath.Join(s.Dir, "app.ini") }
+
+func (s Server) tokenFile(user string) string { return filepath.Join(s.Dir, user+".token") }

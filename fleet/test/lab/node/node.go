@@ -91,10 +91,26 @@ func (m Machine) clear() error {
 	return errors.Join(removeCgroup(m.Node.Cgroup(), 10*time.Second), network.Unplug(m.Node))
 }
 
+// trustRegistries lets containerd pull from the lab's registries over plain HTTP.
+func (m Machine) trustRegistries() error {
+	for _, address := range []string{plan.Registry, plan.PrivateRegistry} {
+		dir := filepath.Join(m.Dir, "certs.d", address)
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return err
+		}
+
+		text := fmt.Sprintf("server = %[1]q\n\n[host.%[1]q]\n  capabilities = [\"pull\", \"resolve\"]\n", "http://"+address)
+		if err := os.WriteFile(filepath.Join(dir, "hosts.toml"), []byte(text), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // configure writes the machine's folder.
 func (m Machine) configure() error {
 	var folders []string
-	for _, d := range []string{"containerd", "kubelet", "log", "cni", filepath.Join("certs.d", plan.Registry)} {
+	for _, d := range []string{"containerd", "kubelet", "log", "cni"} {
 		folders = append(folders, filepath.Join(m.Dir, d))
 	}
 	for _, d := range folders {
@@ -103,13 +119,12 @@ func (m Machine) configure() error {
 		}
 	}
 
-	view := struct {
-		Machine
-		Registry string
-	}{m, plan.Registry}
+	if err := m.trustRegistries(); err != nil {
+		return err
+	}
+
 	for source, target := range map[string]string{
 		"containerd.toml": "containerd.toml",
-		"hosts.toml":      filepath.Join("certs.d", plan.Registry, "hosts.toml"),
 		"cni.conflist":    filepath.Join("cni", "10-lab.conflist"),
 		"kubelet.yaml":    "kubelet.yaml",
 		"proxy.yaml":      "proxy.yaml",
@@ -119,7 +134,7 @@ func (m Machine) configure() error {
 			return err
 		}
 		var out bytes.Buffer
-		if err := t.Execute(&out, view); err != nil {
+		if err := t.Execute(&out, m); err != nil {
 			return err
 		}
 		if err := os.WriteFile(filepath.Join(m.Dir, target), out.Bytes(), 0o644); err != nil {

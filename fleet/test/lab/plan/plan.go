@@ -29,6 +29,9 @@ const (
 	WorldIP  = "10.200.0.1"
 	Registry = WorldIP + ":5000"
 	Git      = WorldIP + ":3000"
+
+	// PrivateRegistry has the same images as Registry, but needs a password.
+	PrivateRegistry = WorldIP + ":5001"
 )
 
 // APIPort is where each region's API server listens, on its router's address.
