@@ -20,10 +20,6 @@ func init() {
 		intercept = onPublish(5, func(s *Session, id uint64) {
 			s.refuse(id, &protocol.Error{Code: protocol.Overloaded, Message: "planted", RetryAfter: 50})
 		})
-	case "drop-connections":
-		intercept = onPublish(10, func(s *Session, _ uint64) {
-			s.end(&protocol.Error{Code: protocol.CloseInternal, Message: "planted"})
-		})
 	case "reorder-fanout":
 		intercept = func(s *Session) transport.Handler { return onSend(reorder())(s) }
 	case "lost-tail-on-resume":

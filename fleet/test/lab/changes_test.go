@@ -20,24 +20,28 @@ const (
 	ofEdge    = "?labelSelector=app.kubernetes.io/name%3Dedge"
 )
 
-// refuses tries changes that would lose the data. Nothing may be committed.
+// refuses tries changes that would lose the data. The controller may commit nothing, and the status must say why.
 func (f *fleet) refuses() {
-	f.sh(f.command("git checkout"))
-	head := f.sh("git ls-remote origin")
-	for change, cause := range map[string]string{
-		"{namespace: chat, objects: []}": "volumes cannot move to another namespace",
-		"core: {shards: 2}":              "core keeps the value with which it was created",
-	} {
-		f.describe(change)
-		for _, command := range []string{"barrage fleet plan", "barrage fleet rollout"} {
-			if out, err := f.try(f.command(command)); err == nil || !strings.Contains(out, cause) {
-				f.t.Errorf("%s with %s: %v; want %q", command, change, err, cause)
-			}
-		}
+	f.describe("core: {shards: 2}")
+	if out, err := f.try(f.command("barrage fleet plan")); err == nil || !strings.Contains(out, "core keeps the value with which it was created") {
+		f.t.Errorf("the plan accepts other shards: %v", err)
 	}
-	f.sh(f.command("git checkout"))
-	if f.sh("git ls-remote origin") != head {
-		f.t.Error("a refused change was committed")
+
+	// Somebody merges without reading the plan.
+	since := f.renderedHead()
+	f.describe("{namespace: chat, objects: []}")
+	f.sh(f.command("git commit --quiet -am 'change"))
+	change := merged{commit: f.squashes("proposal")}
+	f.sh("git show HEAD~:fleet/fleet.yaml > ../running.yaml")
+	f.within(2*time.Minute, "the status has the controller's reason", func() bool {
+		f.sleep(2 * time.Second)
+		out, _ := f.try("barrage fleet status ../running.yaml")
+		return strings.Contains(out, "volumes cannot move to another namespace")
+	})
+
+	f.reverts(change)
+	if log := f.renderedLog(since, "%s -- clusters"); log != "" {
+		f.t.Errorf("a refused change was committed:\n%s", log)
 	}
 }
 
@@ -91,14 +95,15 @@ regions:
 // follows nothing. Only its Secrets are left, and the volume of a removed node.
 func (f *fleet) addsRegion() {
 	f.follow(asOperator)
-	f.sh(f.command("git checkout"))
+	f.getsManifests()
 	f.suspend("us", "flux-system", true)
 	f.sh(`kubectl --context us-1 delete -f clusters/us/us-1/flux-system/gotk-sync.yaml -f clusters/us/us-1/barrage.yaml
-git rm --quiet -r clusters/us && git commit --quiet -S -m 'us is shut down' && git push --quiet origin HEAD:main`)
-	startFlux := func() {
-		f.sh("timeout 120 sh -c 'until git fetch --quiet origin main && git ls-tree FETCH_HEAD clusters/us | grep .; do sleep 1; done'")
-		f.sh(f.command("git checkout"))
-		f.sh(f.command("kubectl --context us-1 apply") + " --force-conflicts") // unlike a new Flux, this one has managed itself
+git worktree add --quiet --detach ../rendered FETCH_HEAD
+(cd ../rendered && git rm --quiet -r clusters/us && git commit --quiet -m 'us is shut down' && git push --quiet origin HEAD:rendered)`)
+	bootstrap := func() {
+		f.pulls()
+		f.bootstraps(f.command("barrage fleet bootstrap fleet/fleet.yaml"))
+		f.hooks()
 	}
 	f.reshapes("a region added, and a voter less in another", []string{"ap/core-ap-1-1"}, threeWaves+`
 regions:
@@ -106,7 +111,7 @@ regions:
   - name: us
     endpoints: ["wss://us.example.com/v1/ws", "quic://quic-us.example.com:443"]
     clusters: [{name: us-1, core: ["core-us.example.com:7000"], voters: 1, min: 2, max: 20}]
-`, startFlux)
+`, bootstrap)
 	f.hasMembers("core-ap-1-0 core-eu-1-0 core-us-1-0", "")
 	f.promises("region")
 	f.sh(f.clientsOf("us", "2s"))
@@ -140,18 +145,16 @@ func (f *fleet) promises(loss string) {
 	}
 }
 
-// reshapes plans a change and rolls it out under load. The pods whose REGION/NAME has a prefix
+// reshapes merges a change under load. The pods whose REGION/NAME has a prefix
 // in leaving must go, and no other may restart.
 func (f *fleet) reshapes(what string, leaving []string, change string, meanwhile ...func()) account {
 	f.t.Helper()
-	f.describe(change)
-	f.sh(f.command("barrage fleet plan"))
 	leaves := func(pod string) bool {
 		return slices.ContainsFunc(leaving, func(prefix string) bool { return strings.HasPrefix(pod, prefix) })
 	}
 	staying := slices.DeleteFunc(f.servers(false), leaves)
 	f.underLoad(what, func() {
-		rollout := f.job(f.command("barrage fleet rollout"))
+		rollout := f.job(awaitsCommit(f.merges(change).since, reshaped))
 		for _, do := range meanwhile {
 			do()
 		}
@@ -170,11 +173,11 @@ func (f *fleet) reshapes(what string, leaving []string, change string, meanwhile
 	return f.report("load.json")
 }
 
-// servers lists the fleet's pods, except those of backups, as REGION/NAME and the container's id.
+// servers lists the fleet's pods, except those of Jobs and the controller, as REGION/NAME and the container's id.
 func (f *fleet) servers(stoppingToo bool) (all []string) {
 	f.t.Helper()
 	for _, r := range f.regions() {
-		for pod := range strings.FieldsSeq(f.read(r, fleetPods+"?labelSelector=!job-name",
+		for pod := range strings.FieldsSeq(f.read(r, fleetPods+"?labelSelector=!job-name,app.kubernetes.io/name!%3Dcontroller",
 			`{range .items[*]}{.metadata.name},{.status.containerStatuses[0].containerID},{.metadata.deletionTimestamp} {end}`)) {
 			if stoppingToo || strings.HasSuffix(pod, ",") {
 				all = append(all, r+"/"+pod)

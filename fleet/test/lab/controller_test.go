@@ -9,73 +9,99 @@ import (
 )
 
 const (
-	controllerGuide = "../../../docs/guide/controller.md"
 	ofController    = "?labelSelector=app.kubernetes.io/name%3Dcontroller"
 	controllerLease = "/apis/coordination.k8s.io/v1/namespaces/barrage/leases/controller"
-	completed       = " runs everywhere and is healthy"
-	reshaped        = "nodes, regions and disks are as described"
-	rolledBack      = " was rolled back from eu-1"
 )
 
-// installsController follows the controller's guide. It needs only the section start. Afterwards,
-// the other functions of this file change nothing but the branch main and the registry.
-func (f *fleet) installsController() {
-	if isFile(f.hook()) { // the faults may have moved Flux's receivers
-		f.hooks()
-	}
-	f.sh("export GIT_TOKEN=any")
-	before := f.servers(false)
-	f.follow("1. Split the branches")
-	if restarted := minus(before, f.servers(false)); len(restarted) > 0 {
-		f.t.Errorf("the migration has restarted %q", restarted)
-	}
-	f.follow("2. Create its Secrets")
-	f.changes = []string{f.printedIn(controllerGuide, "3. Install it"), "{git: {interval: 5s}, flux: {timeout: 3m, images: true, policy: 1.x}}"}
-	f.follow("3. Install it")
-	if out, err := f.try(f.command("barrage fleet check")); err == nil || !strings.Contains(out, "barrage fleet authorize") {
-		f.t.Errorf("the check overlooks the missing kubeconfig: %v", err)
-	}
-	f.follow("4. Give it access")
-	f.follow("When you still need the command")
+// returns reverts the first change, whose rollout has ended. That must be a rollback, without waves.
+func (f *fleet) returns() {
+	f.pulls()
+	first := merged{commit: strings.TrimSpace(f.sh("git rev-parse HEAD"))}
 
-	token := f.sh("barrage token sign --key ../keys/canary.pem --iss barrage-controller --user barrage-canary:x --service --room '*=owner'")
-	if got := f.lobby(strings.TrimSpace(token), ""); !strings.Contains(got, "confined") {
-		f.t.Errorf("the canary key opens the lobby: %s", got)
-	}
-	for _, request := range []string{"get secrets", "create pods", "delete pvc"} {
-		if out, _ := f.try("kubectl --context us-1 -n barrage auth can-i --as system:serviceaccount:barrage:controller " + request); !strings.HasPrefix(out, "no") {
-			f.t.Errorf("may the controller %s? %s", request, out)
+	f.underLoad("a finished rollout is reverted", func() {
+		revert := f.reverts(first)
+		f.awaitCommit(revert.since, rolledBack)
+		if log := f.renderedLog(revert.since, "%s"); strings.Contains(log, "for wave") {
+			f.t.Errorf("the return took waves:\n%s", log)
+		}
+	})
+	for _, r := range f.regions() {
+		if f.allowsSite(r) {
+			f.t.Errorf("the edges of %s still have the setting", r)
 		}
 	}
 }
 
-// revertsMerge reverts a pull request while its first wave soaks.
-func (f *fleet) revertsMerge() {
+// keepsFailedImageOut merges more edges while the fleet file still names an image that was rolled back.
+func (f *fleet) keepsFailedImageOut(failed merged) {
 	since := f.renderedHead()
+	f.describe("regions: [{name: ap, clusters: [{name: ap-1, max: 25}]}]")
+	if out, _ := f.try(f.command("barrage fleet plan")); !strings.Contains(out, "version.attempt") {
+		f.t.Error("the plan does not say that the image stays out")
+	}
+
+	f.sh(f.command("git commit --quiet -am 'change"))
+	f.squashes("proposal")
+	f.awaitMaximum("ap", 25)
+	if log := f.renderedLog(since, "%s"); strings.Contains(log, "for wave") {
+		f.t.Errorf("the failed image has returned:\n%s", log)
+	}
+
+	f.reverts(failed)
+	f.settled()
+}
+
+func (f *fleet) awaitMaximum(region string, edges int) {
+	f.t.Helper()
+	f.within(3*time.Minute, fmt.Sprint(region, " may have ", edges, " edges"), func() bool {
+		return f.read(region, "/apis/autoscaling/v2/namespaces/barrage/horizontalpodautoscalers/edge", "{.spec.maxReplicas}") == fmt.Sprint(edges)
+	})
+}
+
+// locksUsersOut merges a typo that refuses every user's token. Pods stay ready, and the canary has its own issuer.
+func (f *fleet) locksUsersOut() {
+	others := f.background(f.clientsOf("us", "20m") + " --clients 20 --rate 5")
+	f.job(f.clientsOf("eu", "20m") + " --clients 20 --rate 5 --room eu- --json eu.json") // they will be refused
+	f.wait("the users are connected", func() bool { return f.connected("eu") >= 20 && f.connected("us") >= 20 })
+
+	typo := f.merges("edge: {audience: [chta]}")
+	f.awaitRollback(typo.since, "users")
+	others.stop()
+
+	f.sh(f.clientsOf("eu", "2s"))
+	f.reverts(typo)
+	f.settled()
+}
+
+// revertsMerge reverts a pull request while its first wave soaks. Before that, another region gets more edges.
+func (f *fleet) revertsMerge() {
 	has := func() bool {
 		return strings.Contains(f.read("eu", "/apis/apps/v1/namespaces/barrage/deployments/predictor", "{.spec.template.spec.containers[0].env}"), "REVERTED")
 	}
-	f.merges("predictor: {env: {REVERTED: soon}}\n" + strings.Replace(threeWaves, "soak: 10s", "soak: 1h", 1))
+	change := f.merges("predictor: {env: {REVERTED: soon}}\n" + strings.Replace(threeWaves, "soak: 10s", "soak: 1h", 1))
 	f.within(3*time.Minute, "eu has the merged setting", has)
-	f.sh("git revert --no-edit -S -m 1 HEAD && git push --quiet origin HEAD:main")
-	f.awaitCommit(since, rolledBack)
+
+	capacity := f.merges("regions: [{name: ap, clusters: [{name: ap-1, max: 30}]}]")
+	f.awaitMaximum("ap", 30)
+	if log := f.renderedLog(capacity.since, "%s"); strings.Count(log, "\n") != 1 || !strings.Contains(log, raised+"ap-1") {
+		f.t.Errorf("want one commit for more edges:\n%s", log)
+	}
+
+	revert := f.reverts(change)
+	f.awaitRollback(revert.since, "no longer asks")
 	if has() {
 		f.t.Error("the rollback is recorded, but eu still has the setting")
 	}
-	f.onlyFirstWave(since)
+	f.awaitMaximum("ap", 30)
 }
 
 // pushesBadImage pushes a version that becomes ready, but refuses publishes.
 func (f *fleet) pushesBadImage() {
 	since, controllers := f.renderedHead(), f.read("eu", fleetPods+ofController, "{.items[*].metadata.name}")
 	digest := f.pack(f.planted, "1.8.0", "BARRAGE_PLANT=refuse-publishes")
-	f.awaitCommit(since, "1.8.0"+rolledBack)
+	f.awaitRollback(since, "publishes are refused")
 	if strings.Contains(f.runningImages("eu"), digest) {
 		f.t.Error("the rollback is recorded, but eu still runs the image")
-	}
-	f.onlyFirstWave(since)
-	if log := f.sh("git log " + since + "..origin/rendered"); !strings.Contains(log, "publishes are refused") {
-		f.t.Error("the rollback has another reason")
 	}
 	if now := f.read("eu", fleetPods+ofController, "{.items[*].metadata.name}"); now != controllers {
 		f.t.Errorf("the failed version has replaced the controllers %s by %s", controllers, now)
@@ -94,57 +120,16 @@ func (f *fleet) pushesImage() {
 	})
 	f.killsController()
 	f.awaitCommit(since, "1.9.0"+completed)
+	f.awaitImage(digest, f.regions()...)
+}
+
+func (f *fleet) awaitImage(digest string, regions ...string) {
+	f.t.Helper()
 	f.within(6*time.Minute, "all pods run the image, also the controllers", func() bool {
-		images := f.runningImages(f.regions()...)
+		images := f.runningImages(regions...)
 		f.sleep(time.Second)
 		return strings.Count(images, digest) == strings.Count(images, "sha256:")
 	})
-}
-
-// mergesChange merges a pull request that needs waves, rights on volumes, and an operator's certificate.
-func (f *fleet) mergesChange() {
-	f.follow(asOperator)
-	since := f.renderedHead()
-	f.merges(`
-core: {storage: 3GiB}
-placements: [{name: near-us, home: us}]
-objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: merged, namespace: barrage}}]`)
-	f.awaitCommit(since, completed)
-	f.awaitCommit(since, reshaped)
-	for _, r := range f.regions() {
-		size := f.read(r, claims+"/data-core-"+r+"-1-0", "{.status.capacity.storage}")
-		if object := f.read(r, "/api/v1/namespaces/barrage/configmaps/merged", "{.metadata.name}"); object == "" || size != "3Gi" {
-			f.t.Errorf("%s has the object %q, and a disk of %s", r, object, size)
-		}
-	}
-	f.sh("barrage placement show near-us")
-	f.sh(`git fetch --quiet origin && [ $(git rev-parse HEAD) = $(git rev-parse origin/main) ] # the controller never writes main`)
-}
-
-// merges does what a Git server does with a pull request: only the merge commit is signed.
-func (f *fleet) merges(change string) {
-	f.t.Helper()
-	f.describe(change)
-	f.sh(`git checkout --quiet -B proposal && git commit --quiet --no-gpg-sign -m 'a proposal' fleet && git checkout --quiet -
-git merge --quiet --no-ff -S -m 'merge a proposal' proposal && git push --quiet origin HEAD:main`)
-}
-
-func (f *fleet) renderedHead() string {
-	f.t.Helper()
-	return strings.TrimSpace(f.sh("git fetch --quiet origin && git rev-parse origin/rendered"))
-}
-
-// awaitCommit waits for a later commit of the controller with this text in its subject.
-func (f *fleet) awaitCommit(since, text string) {
-	f.t.Helper()
-	f.sh(fmt.Sprintf(`timeout 640 sh -c 'until git fetch --quiet origin && git log --format=%%s %s..origin/rendered | grep -F %q; do sleep 1; done'`, since, text))
-}
-
-func (f *fleet) onlyFirstWave(since string) {
-	f.t.Helper()
-	if log := f.sh("git log --format=%s " + since + "..origin/rendered -- clusters/us clusters/ap"); log != "" {
-		f.t.Errorf("later waves were changed:\n%s", log)
-	}
 }
 
 // runningImages lists the images of the fleet's pods, except those of Jobs and those that are stopping.

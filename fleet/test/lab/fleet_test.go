@@ -37,17 +37,19 @@ func testFleet(t *testing.T, state string, given supply) {
 	section("discovery and console", (*fleet).directs)
 	section("back end", (*fleet).servesBackEnd)
 	section("drill", func(f *fleet) { f.follow(asOperator); f.follow("Run a drill") })
-	section("unsigned commit", (*fleet).smuggles)
+	section("first merge", (*fleet).mergesFirstChange)
+	section("return", (*fleet).returns)
 	section("refused changes", (*fleet).refuses)
 	section("never ready", func(f *fleet) {
-		rollout := f.rolls(version("9.9.9", f.push("probe.tar", "9.9.9")))
+		change := f.merges(version("9.9.9", f.push("probe.tar", "9.9.9")))
 		// Flux waits a minute for this version, which is time for other checks.
 		runSection(f.t, state, given, "strict fields", (*fleet).strictly)
 		runSection(f.t, state, given, "strangers", (*fleet).strangers)
 		runSection(f.t, state, given, "client addresses", (*fleet).seesAddresses)
-		rollout.fails("health check failed")
+		f.awaitRollback(change.since, "health check failed")
+		f.keepsFailedImageOut(change)
 	})
-	section("bad version", (*fleet).rollsBack)
+	section("wrong audience", (*fleet).locksUsersOut)
 	section("new fleet file", func(f *fleet) { f.underLoad("a fleet file through all waves, found by polling", f.describes) })
 	section("crowd", (*fleet).crowds)
 	section("announced event", (*fleet).announces)
@@ -58,14 +60,12 @@ func testFleet(t *testing.T, state string, given supply) {
 	section("placement added", (*fleet).addsPlacement)
 	section("faults", (*fleet).suffers)
 	section("all volumes lost", (*fleet).recovers)
-	if section("controller installed", func(f *fleet) { f.underLoad("two branches and a controller", f.installsController) }) {
-		section("controller revert", func(f *fleet) { f.underLoad("a revert stops a rollout", f.revertsMerge) })
-		section("controller bad image", func(f *fleet) { f.underLoad("a bad image is rolled back", f.pushesBadImage) })
-		section("controller killed", func(f *fleet) { f.underLoad("an image through all waves, with a killed controller", f.pushesImage) })
-		section("controller merge", func(f *fleet) { f.underLoad("a merge with an object, disks and a placement", f.mergesChange) })
-	}
+	section("controller revert", func(f *fleet) { f.underLoad("a revert stops a rollout, and capacity does not", f.revertsMerge) })
+	section("controller bad image", func(f *fleet) { f.underLoad("a bad image is rolled back", f.pushesBadImage) })
+	section("controller killed", func(f *fleet) { f.underLoad("an image through all waves, with a killed controller", f.pushesImage) })
 	section("removal", (*fleet).removes)
 	if section("last release", (*fleet).upgrades) {
+		section("unsigned commit", (*fleet).smuggles)
 		section("broken voter", (*fleet).breaksLastVoter)
 	}
 }
@@ -77,60 +77,6 @@ func runSection(t *testing.T, state string, given supply, name string, do func(*
 		defer f.explain()
 		do(f)
 	})
-}
-
-// starts installs the fleet of most sections.
-func (f *fleet) starts() {
-	f.install(inTheLab)
-	if f.servesMetrics("eu") {
-		f.t.Error("a new fleet takes the external metrics API")
-	}
-}
-
-// install follows the guide until the fleet serves a chat. It merges the changes into the guide's fleet file.
-func (f *fleet) install(changes ...string) {
-	for _, r := range f.regions() {
-		f.sh("kubectl config rename-context " + r + " " + r + "-1")
-	}
-	f.sh("git config --global user.name ann && git config --global user.email ann@example.com")
-	f.installsNeighbour()
-	f.step("three regions from nothing", func() {
-		digest := lastDigest.FindString(f.follow("1. What you need"))
-		f.follow("2. Keys")
-		f.changes = append([]string{f.printed("3. Describe it"), version("1.0.0", digest), small}, changes...)
-		f.follow("3. Describe it")
-		careless := f.variant(`{core: {storage_class: ""}, regions: [{name: ap, clusters: [{name: ap-1, flux: {existing: false}}]}]}`)
-		if out, err := f.try("barrage fleet check " + careless); err == nil || !strings.Contains(out, "no default storage class") || !strings.Contains(out, "Flux is already installed") {
-			f.t.Errorf("the check overlooks the storage class or the other team's Flux: %v", err)
-		}
-		f.follow("4. Render it")
-		f.follow("5. Start it")
-		for _, r := range f.regions() {
-			f.point("core-"+r+".example.com", r, "barrage", "core-"+r+"-1-0")
-		}
-		for _, r := range f.regions() {
-			f.point(r+".example.com", r, "barrage", "edge")
-			f.point("quic-"+r+".example.com", r, "barrage", "edge-quic")
-		}
-		f.follow("6. Point the names")
-		f.follow("7. Use it")
-		if r := f.report("soak.json"); r.Acknowledged == 0 || r.Delivered != 6*r.Acknowledged {
-			f.t.Errorf("%+v", r)
-		}
-	})
-	f.sh(f.command("barrage fleet check"))
-}
-
-// rollsBack tries a version that becomes ready. The command must not end before it is gone again.
-func (f *fleet) rollsBack() {
-	f.underLoad("a version that is ready, and drops connections", func() {
-		digest := f.pack(f.planted, "2.0.0", "BARRAGE_PLANT=drop-connections")
-		f.rolls(version("2.0.0", digest)).fails("connections end a minute")
-		if strings.Contains(f.runningImages("eu"), digest) {
-			f.t.Error("the command has ended, but eu still runs the image")
-		}
-	})
-	f.step("the canary region is as it was", f.settled)
 }
 
 // suffers takes processes, a machine and a region away.
@@ -156,6 +102,7 @@ func (f *fleet) suffers() {
 		f.lab("restore", "ap")
 	})
 	f.settled()
+	f.hooks() // the faults may have moved Flux's receivers
 }
 
 // explain shows the clusters after a failure.
@@ -194,26 +141,8 @@ func (f *fleet) strangers() {
 // settled waits until every region runs what is described.
 func (f *fleet) settled() {
 	f.t.Helper()
-	f.sh(f.command("git checkout"))
+	f.pulls()
 	f.sh("barrage fleet status fleet/fleet.yaml --wait 6m")
-}
-
-// rolls starts the rollout of a change to the fleet file.
-func (f *fleet) rolls(change string) *task {
-	f.t.Helper()
-	f.describe(change)
-	return f.job(f.command("barrage fleet rollout"))
-}
-
-// fails waits for a rollout that must fail in the canary region for the given reason and
-// be rolled back. The other regions must never get the version.
-func (k *task) fails(evidence string) {
-	k.t.Helper()
-	err := k.wait()
-	out := k.output()
-	if err == nil || !strings.Contains(out, "was rolled back by") || !strings.Contains(out, evidence) || strings.Contains(out, "us-1: moved to") {
-		k.t.Errorf("%v: want %q", err, evidence)
-	}
 }
 
 // A fleet in the lab, and its operator.
@@ -240,7 +169,7 @@ func newFleet(t *testing.T, lab string) *fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
-	url := strings.TrimSpace(h.lab("repository", "fleet"))
+	url := strings.TrimSpace(h.lab("repository", fleetRepository, "--private"))
 	state, dir := filepath.Join(lab, "shell"), filepath.Join(lab, "reader")
 	built, err := h.located().built()
 	if err != nil {
@@ -254,13 +183,14 @@ func newFleet(t *testing.T, lab string) *fleet {
 		}
 	}
 	pairs := []string{
-		"https://git.example.com/live/fleet.git", url, "registry.example.com/", plan.Registry + "/", "make image ", "make -s --no-print-directory -C " + root + " image PLATFORMS=linux/amd64 ",
+		"https://git.example.com/live/fleet.git", url, "registry.example.com/", plan.PrivateRegistry + "/", "make image ", "make -s --no-print-directory -C " + root + " image PLATFORMS=linux/amd64 ",
 		"barrage fleet rollout fleet/fleet.yaml ", "barrage fleet rollout fleet/fleet.yaml --every 2s ",
+		"barrage fleet bootstrap ", "barrage fleet bootstrap --yes --every 2s ",
 		"barrage fleet restore fleet/fleet.yaml", "barrage fleet restore fleet/fleet.yaml --yes",
 		"2030-07-21T19:00Z", time.Now().Add(90 * time.Second).UTC().Format(time.RFC3339), "2030-07-21T22:00Z", time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
 	}
 	var commands []typed
-	for _, page := range []string{fleetGuide, rolloutGuide, changeGuide, backupRunbook, restoreRunbook, controllerGuide} {
+	for _, page := range []string{fleetGuide, rolloutGuide, changeGuide, backupRunbook, restoreRunbook} {
 		commands = append(commands, readTutorial(t, page)...)
 	}
 	f := &fleet{harness: h, t: t, root: root, clients: 6, ended: map[string]bool{}, tutorial: tutorial{

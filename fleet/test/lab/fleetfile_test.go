@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -34,6 +33,8 @@ var threeWaves = fmt.Sprintf("waves: [{regions: [eu], soak: 10s, %[1]s}, {region
 
 // inTheLab has short waves, the settings for the lab's balancers, and what later sections need.
 var inTheLab = threeWaves + fmt.Sprintf(`
+flux: {webhook: fleet-webhook}
+controller: {manage_nodes: true}
 services: {edge: {annotations: {%s: "true"}}}
 edge: {config: {proxy: {protocol: true, trusted: [10.200.1.254/32, 10.200.2.254/32, 10.200.3.254/32]}}}
 objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: dropped, namespace: barrage}}]
@@ -49,24 +50,17 @@ func version(tag, digest string) string {
 	return fmt.Sprintf("version:\n  tag: %s\n  digest: %s", tag, digest)
 }
 
-var pasted = regexp.MustCompile(`(?m)^ +<keys/.+>$`)
-
-// printed returns the YAML in a section of the fleet guide, with the reader's keys pasted in.
-func (f *fleet) printed(section string) string { return f.printedIn(fleetGuide, section) }
-
-func (f *fleet) printedIn(page, section string) string {
+// printed returns the YAML in a section of the fleet guide.
+func (f *fleet) printed(section string) string {
 	f.t.Helper()
-	_, text, _ := strings.Cut(f.text(page), "# "+section+"\n")
+	_, text, _ := strings.Cut(f.text(fleetGuide), "# "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n##")
 	_, text, _ = strings.Cut(text, "```yaml\n")
 	text, _, found := strings.Cut(text, "```")
 	if !found {
 		f.t.Fatalf("the guide has no section %q with YAML", section)
 	}
-	return pasted.ReplaceAllStringFunc(text, func(line string) string {
-		margin, file, _ := strings.Cut(strings.TrimSuffix(line, ">"), "<")
-		return margin + strings.ReplaceAll(strings.TrimSpace(f.text(filepath.Join(f.dir, file))), "\n", "\n"+margin)
-	})
+	return text
 }
 
 func (f *fleet) text(file string) string {
@@ -80,14 +74,6 @@ func (f *fleet) text(file string) string {
 
 // edit makes the reader's changes to the fleet file.
 func (f *fleet) edit(file string) { f.rewrite(file, file, f.changes...) }
-
-// describe changes the fleet file that was rolled out last.
-func (f *fleet) describe(change string) {
-	f.t.Helper()
-	f.changes = []string{change}
-	f.sh(f.command("git checkout"))
-	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
-}
 
 // variant returns the path of a changed copy of the fleet file.
 func (f *fleet) variant(change string) string {

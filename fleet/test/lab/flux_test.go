@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,6 +85,7 @@ func supplies(t *testing.T) (s supply) {
 func (f *fleet) strictly() {
 	f.t.Helper()
 	dir := f.t.TempDir()
+	f.getsManifests()
 	f.sh("barrage fleet render " + f.variant(everything) + " --out " + dir + "/all")
 	flux, err := os.ReadFile(filepath.Join(dir, "all/clusters/eu/eu-1/flux-system/gotk-components.yaml"))
 	if err != nil {
@@ -144,46 +144,11 @@ func (f *fleet) drifts() {
 	f.t.Logf("drift is put right %.1f s after Flux was asked to look", time.Since(began).Seconds())
 }
 
-// smuggles pushes an unsigned commit. No cluster may apply it.
-func (f *fleet) smuggles() {
-	f.t.Helper()
-	f.sh(`git checkout --quiet . && git pull --quiet origin main
-for c in clusters/*/*; do
-  printf -- '---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: smuggled, namespace: barrage}\n' >> $c/base/objects.yaml
-done
-git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:main`)
-	verified := func(region string) string {
-		return f.read(region, "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/gitrepositories"+ofTheFleet(region), `{.items[*].status.conditions[?(@.type=="SourceVerified")].status}`)
-	}
-	for _, r := range f.regions() {
-		f.wait(r+" refuses a commit without a signature", func() bool { return verified(r) == "False" })
-	}
-	out, err := f.try("barrage fleet status fleet/fleet.yaml")
-	if err != nil || !strings.Contains(out, "signature") {
-		f.t.Errorf("the status does not say that a commit is refused: %v", err)
-	}
-	for _, r := range f.regions() {
-		if got := f.kubectl(r, "", "-n", "barrage", "get", "configmap", "smuggled", "--ignore-not-found", "-o", "name"); got != "" {
-			f.t.Errorf("%s has applied what nobody has signed", r)
-		}
-	}
-	if out, err := f.try("barrage fleet pause fleet/fleet.yaml 'a match is on' --sign ../keys/signer --signers ../keys/signer.pub"); err == nil || !strings.Contains(out, "base/objects.yaml was changed without a signature") {
-		f.t.Errorf("the next commit would sign it too: %v", err)
-	}
-	head := strings.TrimSpace(f.sh("git revert --no-edit -S HEAD > /dev/null && git push --quiet origin HEAD:main && git rev-parse HEAD"))
-	for _, r := range f.regions() {
-		f.within(3*time.Minute, r+" takes the next signed commit, in all parts", func() bool {
-			applied := strings.Fields(f.read(r, "/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations"+ofTheFleet(r), "{.items[*].status.lastAppliedRevision}"))
-			return !slices.ContainsFunc(applied, func(revision string) bool { return revision != "main@sha1:"+head })
-		})
-	}
-}
-
 // secondFleetFile adds what automatic rollouts need, patches, frequent backups, and another
 // object of the user's own.
 const secondFleetFile = `
 git: {interval: 10m}
-flux: {timeout: 3m, webhook: fleet-webhook, images: true, policy: 1.x}
+flux: {timeout: 3m, images: true, policy: 1.x}
 objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: added, namespace: barrage}}]
 patches:
   - target: {kind: Deployment, name: predictor}
@@ -198,16 +163,14 @@ regions:
 // describes rolls out the second fleet file, with predictive scaling.
 func (f *fleet) describes() {
 	f.t.Helper()
-	f.changes = []string{f.printed("Predictive scaling"), secondFleetFile}
 	created := func(region, configMap string) string {
 		return f.read(region, "/api/v1/namespaces/barrage/configmaps/"+configMap, "{.metadata.creationTimestamp}")
 	}
 	if created("ap", "dropped") == "" {
 		f.t.Error("the first fleet file's own object is missing")
 	}
-	f.sh(f.command("for c in eu-1 us-1 ap-1; do\n  kubectl --context $c -n flux-system create secret generic fleet-webhook"))
 	began, seen := time.Now(), f.applications()
-	f.follow("Roll out a version")
+	f.awaitCommit(f.merges(f.printed("Predictive scaling"), secondFleetFile).since, completed)
 	f.hooks()
 	for r, wave := range f.took(began, seen, f.regions()...) {
 		patched := f.read(r, "/api/v1/namespaces/barrage/pods?labelSelector=patched", "{.items[0].metadata.creationTimestamp}")
@@ -224,7 +187,7 @@ func (f *fleet) describes() {
 // last part has applied it. It returns the time of each region's commit.
 func (f *fleet) took(began time.Time, seen *applications, regions ...string) map[string]time.Time {
 	f.t.Helper()
-	commits := strings.Fields(f.sh(`git fetch --quiet origin main && git log FETCH_HEAD --since=@` + strconv.FormatInt(began.Unix()-1, 10) + ` --grep='^Fleet-Wave: ' --reverse --format=%H:%ct`))
+	commits := strings.Fields(f.sh(`git fetch --quiet origin && git log origin/rendered --since=@` + strconv.FormatInt(began.Unix()-1, 10) + ` --grep='^Fleet-Wave: ' --reverse --format=%H:%ct`))
 	if len(commits) != len(regions) {
 		f.t.Fatalf("%d waves were committed: %q", len(commits), commits)
 	}
@@ -250,30 +213,6 @@ func (f *fleet) took(began time.Time, seen *applications, regions ...string) map
 	return waves
 }
 
-// hooks makes the Git server notify every cluster of a push, as the guide
-// describes.
-func (f *fleet) hooks() {
-	f.t.Helper()
-	script := "#!/bin/sh\n"
-	for _, r := range f.regions() {
-		fetch := strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", r+"-1", 1)
-		if r == shared {
-			fetch = strings.Replace(fetch, "fleet", "barrage", 1)
-		}
-		path := f.sh(fetch)
-		ip := f.kubectl(r, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
-		script += "curl --silent --show-error --max-time 5 --request POST http://" + ip + ":9292" + path + "\n"
-	}
-	if err := os.WriteFile(f.hook(), []byte(script), 0o755); err != nil { //nolint:gosec // a hook is a program
-		f.t.Fatal(err)
-	}
-}
-
-// hook is the command that the Git server runs after a push.
-func (f *fleet) hook() string {
-	return filepath.Join(f.harness.state, "git", "repositories", "fleet.git", "hooks", "post-receive")
-}
-
 // applications records when all parts of a cluster had applied a commit.
 type applications struct {
 	mu sync.Mutex // guards at
@@ -283,7 +222,7 @@ type applications struct {
 func (a *applications) when(region, commit string) time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.at[region+" main@sha1:"+commit]
+	return a.at[region+" rendered@sha1:"+commit]
 }
 
 var kustomizations = schema.GroupVersionResource{Group: "kustomize.toolkit.fluxcd.io", Version: "v1", Resource: "kustomizations"}

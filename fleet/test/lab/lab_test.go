@@ -23,6 +23,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/barrage-im/barrage/fleet/test/lab/build"
+	"github.com/barrage-im/barrage/fleet/test/lab/gitserver"
 	"github.com/barrage-im/barrage/fleet/test/lab/image"
 	"github.com/barrage-im/barrage/fleet/test/lab/names"
 	"github.com/barrage-im/barrage/fleet/test/lab/netns"
@@ -168,7 +169,11 @@ func (h *harness) survives() {
 		git := func(args ...string) string {
 			return h.lab(append([]string{"exec", "wan", "git", "-c", "user.name=lab", "-c", "user.email=lab@example.com"}, args...)...)
 		}
-		git("clone", "--quiet", url, work)
+		token, err := h.located().git().Token(gitserver.Person)
+		if err != nil {
+			t.Fatal(err)
+		}
+		git("clone", "--quiet", strings.Replace(url, "//", "//"+gitserver.Person+":"+token+"@", 1), work)
 		git("-C", work, "commit", "--quiet", "--allow-empty", "-m", "first")
 		git("-C", work, "push", "--quiet", "origin", "HEAD:main")
 		if got := git("ls-remote", url, "refs/heads/main"); !strings.HasPrefix(got, strings.TrimSpace(git("-C", work, "rev-parse", "HEAD"))) {

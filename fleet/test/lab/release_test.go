@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
 // The last release and its commit.
@@ -38,6 +42,7 @@ func (f *fleet) describeRelease(url, digest string) {
 	f.t.Helper()
 	f.sh("mkdir fleet && " + f.released + " fleet init --name live | sed '/^  certificates: auto/d; /^regions:/,$d' > fleet/fleet.yaml")
 	f.changes = []string{small, version(lastVersion, digest), fmt.Sprintf(`
+version: {image: "%s/barrage"}
 git: {url: %q, signers: fleet-signers}
 flux: {timeout: 2m}
 core: {survive: zone, storage_class: disk}
@@ -48,30 +53,70 @@ regions:
     endpoints: ["wss://eu.example.com/v1/ws"]
     clusters: [{name: eu-1, context: eu-1, domain: cluster.local, voters: 3, min: 2, max: 20}]
 waves: [{regions: [eu], %s}]
-`, url, f.text(filepath.Join(f.dir, "keys/tokens.pub.pem")), gate)}
+`, plan.Registry, url, f.text(filepath.Join(f.where(), "../keys/tokens.pub.pem")), gate)}
 	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
 }
 
-// upgrades starts a fleet of one cluster with the last release's program, fleet file and image.
-// Today's program then rolls out today's image. The cluster eu must be empty.
+// followsRelease makes the reader use the guides and the program of the last release, with one cluster.
+func (f *fleet) followsRelease() {
+	f.t.Helper()
+	old := strings.NewReplacer("barrage fleet", f.released+" fleet", " us-1", "", " ap-1", "", "username=fleet", "username=$GIT_USER")
+
+	f.commands = nil
+	for _, page := range []string{"fleet.md", "controller.md"} {
+		f.commands = append(f.commands, parseTutorial(old.Replace(f.releasedPage(page)))...)
+	}
+}
+
+func (f *fleet) releasedPage(page string) string {
+	f.t.Helper()
+	text, err := exec.CommandContext(f.t.Context(), "git", "show", lastRelease+":docs/guide/"+page).Output()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return string(text)
+}
+
+// installsReleasedController follows the last release's guide.
+func (f *fleet) installsReleasedController() {
+	f.follow("1. Split the branches")
+	f.follow("2. Create its Secrets")
+	f.changes = []string{fmt.Sprintf("controller: {cluster: eu-1, git_secret: controller-git, ca_secret: controller-ca, canary_keys: [{algorithm: EdDSA, pem: %q}]}",
+		f.text(filepath.Join(f.where(), "../keys/canary.pub.pem")))}
+	f.follow("3. Install it")
+	f.follow("4. Give it access")
+}
+
+// signs pushes a signed change of the fleet file, and returns the head of the branch rendered before it.
+func (f *fleet) signs(changes ...string) (since string) {
+	f.t.Helper()
+	since = f.renderedHead()
+	f.changes = changes
+	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
+	f.sh("git commit --quiet -S -m 'a change' fleet && git push --quiet origin HEAD:main")
+	return since
+}
+
+// upgrades starts a fleet of one cluster with the last release's guides, program and image.
+// Its controller then rolls out today's image. The cluster eu must be empty.
 func (f *fleet) upgrades() {
 	f.lab("power-off", "us") // the others would only take CPU time
 	f.lab("power-off", "ap")
+	f.followsRelease()
+
 	url := strings.TrimSpace(f.lab("repository", "released"))
-	f.sh("cd " + f.dir + " && git clone --quiet " + url + " released && cd released")
+	f.sh("mkdir " + f.dir + "/released && cd " + f.dir + "/released")
+	f.follow("2. Keys")
+	f.sh("git clone --quiet " + url + " live && cd live")
 	f.describeRelease(url, f.pack(f.released, lastVersion))
-	old := strings.NewReplacer("barrage fleet", f.released+" fleet", " us-1", "", " ap-1", "")
-	for _, c := range f.commands {
-		if c.section == "4. Render it" || c.section == "5. Start it" {
-			f.sh(old.Replace(c.text))
-		}
-	}
+	f.follow("4. Render it")
+	f.follow("5. Start it")
 	for _, name := range []string{"core-eu-1-0", "core-eu-1-1", "core-eu-1-2", "edge", "federation"} {
 		role, _, _ := strings.Cut(name, "-")
 		f.issueByHand(role, name, "1000h")
 	}
 	f.point("eu.example.com", "eu", "barrage", "edge")
-	f.sh(old.Replace(f.command("barrage fleet status")))
+	f.sh(f.command(f.released + " fleet status"))
 	f.sh(f.released + " bench soak --duration 2s --room kept- --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
 	history := func() string {
 		core := f.forward("barrage fleet connect fleet/fleet.yaml --listen 127.0.0.1:0")
@@ -82,12 +127,12 @@ func (f *fleet) upgrades() {
 		f.t.Fatalf("%d messages on the volume %q", n, volume)
 	}
 
+	f.installsReleasedController()
+
 	digest := f.pack(filepath.Join(f.root, "bin", "barrage"), "3.0.0")
-	f.changes = []string{version("3.0.0", digest)}
-	f.follow("Roll out a version")
-	if runs := f.read("eu", "/api/v1/namespaces/barrage/pods/core-eu-1-0", "{.spec.containers[0].image}"); !strings.HasSuffix(runs, digest) {
-		f.t.Errorf("core runs %s", runs)
-	}
+	f.awaitCommit(f.signs(version("3.0.0", digest)), "3.0.0"+completed)
+	f.awaitImage(digest, "eu")
+	f.sh("barrage fleet status fleet/fleet.yaml --wait 6m")
 	if now := f.volume("eu"); now != volume || history() != messages {
 		f.t.Errorf("the messages or the volume have changed: %q, now %q", volume, now)
 	}
@@ -96,11 +141,37 @@ func (f *fleet) upgrades() {
 		return err == nil
 	})
 
-	f.changes = []string{`predictor: {mode: "off"}`, "secrets: {certificates: auto}"}
-	f.follow("Roll out a version")
-	f.awaitRenewal()
-	f.wait("a part that the fleet file drops is gone", func() bool {
+	// The new controller may still be rolling out its own manifests, which this change then replaces.
+	since := f.signs(`predictor: {mode: "off"}`, "secrets: {certificates: auto}")
+	f.within(8*time.Minute, "a part that the fleet file drops is gone", func() bool {
 		return !f.servesMetrics("eu") && f.kubectl("eu", "", "-n", "barrage", "get", "deployments,pods,services", "-l", "app.kubernetes.io/name=predictor", "-o", "name") == ""
+	})
+	f.awaitCommit(since, completed)
+	f.awaitRenewal()
+}
+
+// smuggles pushes an unsigned commit to the branch that the cluster follows. It needs the section before it.
+func (f *fleet) smuggles() {
+	f.sh(`git fetch --quiet origin && git worktree add --quiet --detach ../rendered origin/rendered && cd ../rendered
+printf -- '---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: smuggled, namespace: barrage}\n' >> clusters/eu/eu-1/base/objects.yaml
+git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:rendered`)
+	defer f.sh("cd ../live")
+
+	f.wait("Flux refuses a commit without a signature", func() bool {
+		verified := `{.items[*].status.conditions[?(@.type=="SourceVerified")].status}`
+		return f.read("eu", "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/gitrepositories", verified) == "False"
+	})
+	if out, _ := f.try("barrage fleet status fleet/fleet.yaml"); !strings.Contains(out, "signature") {
+		f.t.Error("the status does not say that a commit is refused")
+	}
+	if got := f.kubectl("eu", "", "-n", "barrage", "get", "configmap", "smuggled", "--ignore-not-found", "-o", "name"); got != "" {
+		f.t.Error("the cluster has applied what nobody has signed")
+	}
+
+	head := strings.TrimSpace(f.sh("git revert --no-edit -S HEAD > /dev/null && git push --quiet origin HEAD:rendered && git rev-parse HEAD"))
+	f.within(3*time.Minute, "all parts take the next signed commit", func() bool {
+		applied := strings.Fields(f.read("eu", "/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations", "{.items[*].status.lastAppliedRevision}"))
+		return !slices.ContainsFunc(applied, func(revision string) bool { return revision != "rendered@sha1:"+head })
 	})
 }
 
@@ -108,16 +179,17 @@ func (f *fleet) upgrades() {
 // that pod last, also in a rollback, but the others must not restart while it is down. It needs the section before it.
 func (f *fleet) breaksLastVoter() {
 	clients := f.background("barrage bench soak --duration 20m --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --server wss://eu.example.com/v1/ws")
-	f.rolls(`
+	since := f.signs(`
 patches:
   - target: {kind: StatefulSet, name: core-eu-1}
     patch:
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: INDEX, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: BARRAGE_HEARTBEAT, value: $(INDEX)s}}
-`).fails("replacing core-eu-1-0")
+`)
+	f.awaitRollback(since, "core")
 	clients.stop()
 	if env := f.read("eu", fleetPods+ofCore, "{.items[*].spec.containers[0].env}"); strings.Contains(env, "INDEX") {
 		f.t.Errorf("a voter still has the setting: %s", env)
 	}
-	f.settled()
+	f.sh("git checkout --quiet HEAD~ -- fleet && barrage fleet status fleet/fleet.yaml --wait 6m")
 }

@@ -22,7 +22,7 @@ const (
 func (f *fleet) recovers() {
 	const inEU = "kubectl --context eu-1 -n barrage "
 	f.follow(asOperator)
-	f.sh(f.command("git checkout"))
+	f.pulls()
 	f.within(4*time.Minute, "the schedule has taken a backup", func() bool {
 		return f.read("eu", "/apis/batch/v1/namespaces/barrage/cronjobs/backup", "{.status.lastSuccessfulTime}") != ""
 	})

@@ -38,14 +38,18 @@ type typed struct{ section, text string }
 
 // readTutorial reads the commands in a page's code blocks: lines that begin with "$ ",
 // and continuation lines that begin with "> ".
-func readTutorial(t *testing.T, page string) (commands []typed) {
+func readTutorial(t *testing.T, page string) []typed {
 	t.Helper()
 	b, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return parseTutorial(string(b))
+}
+
+func parseTutorial(text string) (commands []typed) {
 	heading, code := "", false
-	for line := range strings.Lines(string(b)) {
+	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
 		switch {
 		case strings.HasPrefix(line, "```"):

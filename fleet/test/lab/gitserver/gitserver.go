@@ -124,7 +124,11 @@ func (s Server) install(ctx context.Context, program string) error {
 		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(s.tokenFile(user), []byte(strings.TrimSpace(out)), 0o600); err != nil {
+
+		// A warning about root comes first.
+		out = strings.TrimSpace(out)
+		token := out[strings.LastIndexByte(out, '\n')+1:]
+		if err := os.WriteFile(s.tokenFile(user), []byte(token), 0o600); err != nil {
 			return err
 		}
 	}
