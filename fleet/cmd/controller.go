@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
 	"github.com/barrage-im/barrage/fleet/gitops/reach"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -101,7 +102,7 @@ func runController(ctx context.Context, call *cli.Call, o *controllerFlags) erro
 	log := ops.NewLogger(call.Out, format)
 
 	elector, err := lease.Open(lease.Config{
-		Name: "controller", Namespace: o.LeaseNamespace, Kubeconfig: o.LeaseKubeconfig, Duration: kubeconf.DefaultLease().Duration,
+		Name: observe.ControllerName, Namespace: o.LeaseNamespace, Kubeconfig: o.LeaseKubeconfig, Duration: kubeconf.DefaultLease().Duration,
 	}, log)
 	if err != nil {
 		return err
@@ -115,6 +116,7 @@ func runController(ctx context.Context, call *cli.Call, o *controllerFlags) erro
 
 	exported := &controller.LeaderMetrics{}
 	status.Registry().MustRegister(exported)
+	elector.Annotate(controller.ReportAnnotation, exported.Report)
 
 	return o.Remote.open(ctx, spec.Git{URL: o.Remote.Repo, Branch: o.Branch, SourceBranch: o.SourceBranch}, func(repo *rollout.Repo) error {
 		status.SetReady("controller", nil)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -39,6 +40,10 @@ func (o *statusFlags) read(ctx context.Context, f *spec.Fleet) []controller.Clus
 	var group sync.WaitGroup
 	for i := range rows {
 		r := &rows[i]
+		if r.Known && r.Cluster == f.Controller.Cluster {
+			group.Go(func() { o.readReport(ctx, f, r) })
+		}
+
 		if _, exists := r.Services["edge"]; o.SkipEndpoints || !exists || r.Replicas["edge"].Ready == 0 {
 			continue
 		}
@@ -52,6 +57,16 @@ func (o *statusFlags) read(ctx context.Context, f *spec.Fleet) []controller.Clus
 	}
 	group.Wait()
 	return rows
+}
+
+// readReport adds the controller's report to the row of its cluster.
+func (o *statusFlags) readReport(ctx context.Context, f *spec.Fleet, r *controller.ClusterStatus) {
+	report, err := controller.ReadReport(ctx, f, o.Kubeconfig)
+	if err != nil {
+		r.Unchecked = strings.TrimPrefix(r.Unchecked+"; the controller: "+err.Error(), "; ")
+		return
+	}
+	r.Controller = report
 }
 
 func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
@@ -131,6 +146,9 @@ func table(stdout io.Writer, f *spec.Fleet, rows []controller.ClusterStatus) err
 		}
 
 		problem := mainProblem(&r)
+		if r.Controller != nil {
+			notes = slices.Insert(notes, 0, controllerNotes(r.Controller)...)
+		}
 		if r.Unchecked != "" {
 			notes = append(notes, "not checked in "+r.Cluster+": "+r.Unchecked+"\n")
 		}
@@ -157,6 +175,31 @@ func table(stdout io.Writer, f *spec.Fleet, rows []controller.ClusterStatus) err
 	}
 	_, err := fmt.Fprintf(stdout, "\ndescribed: %s %s %s\n%s", f.Version.Image, f.Version.Tag, f.Version.Digest, strings.Join(notes, ""))
 	return err
+}
+
+// controllerNotes returns the lines that say what the controller does, or why it cannot.
+func controllerNotes(report *controller.Report) (lines []string) {
+	add := func(text string) {
+		lines = append(lines, "controller: "+strings.ReplaceAll(text, "\n", "\n  ")+"\n")
+	}
+
+	if report.Stuck {
+		add("the rollout is stuck")
+	}
+	if report.Problem != "" {
+		add(report.Problem)
+	}
+	if report.Waits != "" && report.Waits != report.Problem {
+		add(report.Waits)
+	}
+	for _, cluster := range slices.Sorted(maps.Keys(report.Unreachable)) {
+		add("cannot read " + cluster + ": " + report.Unreachable[cluster])
+	}
+
+	if len(lines) == 0 {
+		add("nothing to roll out; it reaches Git and every cluster")
+	}
+	return lines
 }
 
 // short abbreviates one of Flux's revisions: main@sha1:0123456789... becomes main@01234567.

@@ -99,6 +99,9 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 	spec.RenewTime = renewed
 	spec.LeaseDurationSeconds = new(int32(math.Ceil(e.cfg.Duration.Seconds())))
 	e.shared.annotate(lease)
+	if e.annotation != "" {
+		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, e.annotation, e.annotate(e.cfg.Identity))
+	}
 
 	switch err := e.write(ctx, lease); {
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):

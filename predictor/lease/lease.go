@@ -47,6 +47,9 @@ type Elector struct {
 
 	shared *SharedLoad // nil: no load is shared
 
+	annotation string                       // its key; empty: there is none
+	annotate   func(identity string) string // returns its value
+
 	// Owned by Run.
 	renewed     time.Time // when it started its last successful write to the Lease; zero if another predictor holds the Lease
 	observed    observedRenewal
@@ -78,6 +81,12 @@ func Open(cfg Config, log *slog.Logger) (*Elector, error) {
 		}
 	}
 	return e, nil
+}
+
+// Annotate writes the result of value to an annotation of the Lease, whenever this process renews it. Call it before Run.
+func (e *Elector) Annotate(key string, value func(identity string) string) {
+	e.annotation = key
+	e.annotate = value
 }
 
 // Leads reports whether this predictor leads.

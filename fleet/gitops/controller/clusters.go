@@ -20,6 +20,7 @@ type ClusterStatus struct {
 	observe.Status
 
 	Unreachable []string `json:"unreachable,omitempty"` // errors of the region's endpoints
+	Controller  *Report  `json:"controller,omitempty"`  // of the cluster that runs it
 }
 
 // Revision returns the revision that all parts have applied, or "several".

@@ -22,6 +22,10 @@ type State struct {
 	Paused   bool
 	Stuck    bool // a rollout or rollback makes no progress
 	Rejected bool // the fleet file in Git is not rolled out
+
+	Waits   string // what the step waits for
+	Problem error  // why it has failed
+	Source  string // the newest known commit of the source branch
 }
 
 func (m *Metrics) show(s State) {

@@ -226,10 +226,10 @@ func (r *Runner) note(line string) string {
 	return line
 }
 
-// rows returns the state of the clusters. It reads them unless the last step has done so.
-func (r *Runner) rows(ctx context.Context) (rows []ClusterStatus) {
-	if r.observer == nil || r.observer.rows == nil {
-		return ReadClusters(ctx, r.Fleet, r.Options.Kubeconfig)
+// takeRows returns the state of the clusters if the last step has read it, or else nil.
+func (r *Runner) takeRows() (rows []ClusterStatus) {
+	if r.observer == nil {
+		return nil
 	}
 
 	rows = r.observer.rows

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
@@ -25,30 +26,61 @@ type Watcher struct {
 	settledHeads [2]string // the repository's heads when there was last nothing left to do
 	verdict      error     // why the fleet file at settledHeads is not rolled out
 	lastIdle     time.Time // when the watcher last had nothing to wait for, or was paused
+	reading      reading   // the last one of the clusters
 }
 
-// Run runs until ctx ends. It logs errors once, and retries.
+// readingLasts is how long a reading of the clusters is good enough for the metrics. It is a usual scrape interval.
+const readingLasts = 30 * time.Second
+
+// A reading is the state of all clusters at one time.
+type reading struct {
+	rows  []ClusterStatus
+	at    time.Time
+	heads [2]string
+}
+
+// Run runs until ctx ends. It logs errors once, and retries with growing pauses.
 func (w *Watcher) Run(ctx context.Context) {
 	defer w.Reset()
 
+	retries := backoff{every: w.Options.Every}
 	logged := ""
 	for ctx.Err() == nil {
 		waits, err := w.Step(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		w.Metrics.show(w.Report(ctx, waits, err))
+		pause := retries.next(stepResult{waits: waits, err: err, pushErr: w.Repo.TakePushError(), heads: w.Repo.Heads()}, time.Now())
+		w.Metrics.show(w.Report(ctx, waits, retries.problem))
 
-		if err == nil {
+		if retries.problem == nil {
 			logged = ""
-		} else if err.Error() != logged {
+		} else if err != nil && err.Error() != logged {
 			logged = err.Error()
 			w.Logf("%s", logged)
 		}
 
+		w.awaitCommit(ctx, pause, !retries.fetchFailed)
+	}
+}
+
+// awaitCommit returns after a pause. With poll, it returns as soon as the repository has a new commit, which may be the repair.
+func (w *Watcher) awaitCommit(ctx context.Context, pause time.Duration, poll bool) {
+	heads := w.Repo.Heads()
+	for end := time.Now().Add(pause); ; {
 		select {
 		case <-ctx.Done():
-		case <-time.After(w.Options.Every):
+			return
+		case <-time.After(min(w.Options.Every, time.Until(end))):
+		}
+		if !time.Now().Before(end) {
+			return
+		}
+
+		// The next step reports an error.
+		poll = poll && w.Repo.Fetch(ctx) == nil
+		if w.Repo.Heads() != heads {
+			return
 		}
 	}
 }
@@ -132,6 +164,9 @@ func (w *Watcher) load(text []byte) error {
 
 // Report returns the state after a step.
 func (w *Watcher) Report(ctx context.Context, waits string, err error) (s State) {
+	s.Waits = waits
+	s.Problem = err
+	s.Source = w.Repo.Heads()[1]
 	s.Paused = w.Repo.Paused() != ""
 	s.Rejected = err != nil && !errors.Is(err, rollout.ErrIncomplete)
 
@@ -152,13 +187,12 @@ func (w *Watcher) Report(ctx context.Context, waits string, err error) (s State)
 	if s.Paused || !s.Newest.UnderWay() && (waits == "" || w.lastIdle.IsZero()) {
 		w.lastIdle = time.Now()
 	}
-	if w.runner == nil {
-		return s
+	if w.runner != nil {
+		s.Stuck = min(time.Since(w.lastIdle), time.Since(updated)) > stuckAfter(w.runner.Fleet, s.Newest)
 	}
-	s.Stuck = min(time.Since(w.lastIdle), time.Since(updated)) > stuckAfter(w.runner.Fleet, s.Newest)
 
 	// The runner may have an older fleet file, but the clusters are compared with the newest.
-	s.Clusters = w.runner.rows(ctx)
+	s.Clusters = slices.Clone(w.readClusters(ctx))
 	if text, err := w.Repo.Newest(); err == nil {
 		if wanted, err := spec.Parse(rollout.FleetFile, text); err == nil {
 			for i := range s.Clusters {
@@ -167,6 +201,32 @@ func (w *Watcher) Report(ctx context.Context, waits string, err error) (s State)
 		}
 	}
 	return s
+}
+
+// readClusters returns the state of the clusters for a report. It uses a recent reading if there is one.
+func (w *Watcher) readClusters(ctx context.Context) []ClusterStatus {
+	var rows []ClusterStatus
+	if w.runner != nil {
+		rows = w.runner.takeRows()
+	}
+	if rows == nil && w.reading.heads == w.Repo.Heads() && time.Since(w.reading.at) < readingLasts {
+		return w.reading.rows
+	}
+
+	switch {
+	case rows != nil:
+	case w.runner != nil:
+		rows = ReadClusters(ctx, w.runner.Fleet, w.Options.Kubeconfig)
+	default:
+		// The newest fleet file is rejected, so take the one that the clusters run.
+		text, _ := w.Repo.Show(w.Repo.Head(), rollout.FleetFile) // an empty one is invalid
+		if f, err := spec.Parse(rollout.FleetFile, text); err == nil {
+			rows = ReadClusters(ctx, f, w.Options.Kubeconfig)
+		}
+	}
+
+	w.reading = reading{rows: rows, at: time.Now(), heads: w.Repo.Heads()}
+	return rows
 }
 
 // stuckAfter returns how long a rollout may go without a commit. It allows for two soaks, because a

@@ -39,6 +39,7 @@ type Repo struct {
 	heads   map[string]string           // by branch
 	logs    map[string][]gitrepo.Commit // by branch, the newest first
 	signers *gitrepo.Signers            // nil without Signers
+	pushErr error                       // of the last push
 
 	// Of Branch, the newest first.
 	records    []*Record
@@ -175,11 +176,19 @@ func (r *Repo) commit(ctx context.Context, c Change, branch string, otherBranche
 	}
 
 	for _, to := range append(otherBranches, branch) {
-		if err := r.git.Push(ctx, commit, to); err != nil {
-			return "", err
+		r.pushErr = r.git.Push(ctx, commit, to)
+		if r.pushErr != nil {
+			return "", r.pushErr
 		}
 	}
 	return commit, r.setHead(branch, commit)
+}
+
+// TakePushError returns the error of the last push, and forgets it. A step may report it only as something that it waits for.
+func (r *Repo) TakePushError() error {
+	err := r.pushErr
+	r.pushErr = nil
+	return err
 }
 
 func (c Change) apply(draft *gitrepo.Draft) error {
