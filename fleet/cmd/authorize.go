@@ -56,6 +56,10 @@ func authorize(ctx context.Context, call *cli.Call, o *authorizeFlags) error {
 			continue
 		}
 		added = append(added, c.Name)
+
+		if why := access.OnlyFromHere(admin); why != "" {
+			call.Warnf("the controller will not reach %s, because %s; run barrage fleet bootstrap with --api-server %[1]s=https://HOST:PORT", c.Name, why)
+		}
 	}
 
 	if err := config.Save(ctx); err != nil {

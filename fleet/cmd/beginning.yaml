@@ -1,7 +1,6 @@
-# What this fleet runs, and where. Everything below clusters/ is made from it:
-#   barrage fleet render fleet/fleet.yaml --out .
+# What this fleet runs, and where. "barrage fleet bootstrap" sets it up, and adds its public keys, branches and controller here.
 # These are the common keys. docs/reference/fleet.md and "barrage fleet schema" list them all.
-name: live                                    # as in: barrage cert init --cluster live
+name: live
 
 version:
   # The digest decides which image runs; the tag is only displayed. flux.images needs the comments after them.
@@ -11,8 +10,8 @@ version:
 
 git:
   url: https://git.example.com/live/fleet.git
-  # secret: fleet-git                         # Secret in flux-system with the credentials
-  # signers: fleet-signers                    # Secret in flux-system: commits must be signed by one of these keys
+  # author: {name: Fleet, email: fleet@example.com} # if the server accepts only known committers
+  # signers: fleet-signers                    # only signed commits and merges are deployed
 
 flux:
   # existing: true                            # SET THIS if the clusters have Flux already; a cluster can set it too
@@ -39,10 +38,9 @@ edge:
   # origins: ["https://www.example.com"]      # web pages that may connect
   # issuer: https://id.example.com            # the claims iss and aud of tokens
   # audience: [chat]
-  # filter_keys: []                           # who may sign word lists: barrage filter key
   # service: NodePort                         # without a load balancer; see also node_port
   # config: {limits: {per_user: 10}}          # any other key of the process
-  keys:                                       # they verify clients' tokens: barrage token new-key
+  keys:                                       # they verify clients' tokens; bootstrap fills in this one. Or use jwks instead
     - algorithm: EdDSA
       pem: |
         -----BEGIN PUBLIC KEY-----

@@ -87,7 +87,7 @@ func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding
 	case errors.Is(err, gitrepo.ErrNoBranch):
 		finding.Result = check.Note
 		finding.Message = "the repository answers, but has no branch " + branch + " yet"
-		finding.Remedy = "render the fleet, commit and push"
+		finding.Remedy = "run barrage fleet bootstrap"
 	case err != nil:
 		finding.Result = check.Problem
 		finding.Blocks = true

@@ -27,8 +27,14 @@ func Command() *cli.Command {
 		Commands: []*cli.Command{
 			{
 				Name: "init", Summary: "Print an example fleet file",
-				Examples: "barrage fleet init --name live > fleet/fleet.yaml\nbarrage fleet init --cloud eks,gke,aks > fleet/fleet.yaml",
+				Examples: "barrage fleet init --name live > fleet.yaml\nbarrage fleet init --cloud eks,gke,aks > fleet.yaml",
 				Action:   cli.Do(func() initFlags { return initFlags{Name: "live"} }, initialise),
+			},
+			{
+				Name: "bootstrap", Args: "FILE", Summary: "Set up a fleet: keys, branches, Secrets, Flux and the controller",
+				About:    "Shows its plan, and creates only what is missing. Run it again after an interruption, or after you have\nmerged a new cluster. It asks for credentials, unless GIT_USER, GIT_TOKEN, REGISTRY_USER and\nREGISTRY_TOKEN are set, or the clusters have them.",
+				Examples: "barrage fleet bootstrap fleet.yaml --keys keys\nbarrage fleet bootstrap fleet/fleet.yaml --keys ../keys --replace git",
+				Action:   cli.Do(defaultBootstrap, bootstrapFleet),
 			},
 			{
 				Name: "schema", Summary: "Print the JSON Schema of a fleet file, for editors",
@@ -117,7 +123,7 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "authorize", Args: "FILE", Summary: "Give the rollout controller its credentials for the clusters",
-				About:    "Creates a token for the ServiceAccount controller in the other clusters, and writes the Secret\ncontroller-kubeconfig. Run it after a rollout that adds or moves the controller, or adds a cluster.",
+				About:    "Creates a token for the ServiceAccount controller in the other clusters, and writes the Secret\ncontroller-kubeconfig. barrage fleet bootstrap does this too.",
 				Examples: "barrage fleet authorize fleet/fleet.yaml",
 				Action:   cli.Do(nil, authorize),
 			},
@@ -195,7 +201,7 @@ func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 // renderFlags has the flags of render and diff.
 type renderFlags struct {
 	Out   string `yaml:"out" value:"DIR" help:"the repository's directory"`
-	Prune bool   `yaml:"prune" help:"remove files below clusters/ that are not rendered any more"`
+	Prune bool   `yaml:"prune" help:"remove the files in the folders of the fleet's clusters that are not rendered any more"`
 	Fresh bool   `yaml:"fresh" help:"no cluster runs the earlier files: allow changes that would harm a running fleet"`
 }
 
@@ -239,6 +245,9 @@ func (o *renderFlags) compared(call *cli.Call) (*comparison, error) {
 
 	// The emptied folder of a cluster that has left stays, because its Flux still reads it.
 	c := compare(o.Out, existing, rendered)
+	if len(c.unrelated) > 0 {
+		call.Warnf("barrage did not write %s, and leaves such files alone; %s", c.unrelated[0], ownRepository)
+	}
 	c.stale = slices.DeleteFunc(c.stale, func(name string) bool { return !o.Fresh && change.IsEmptied(existing, name) })
 	if c.refused, err = change.ForRender(layout, f, rendered); err != nil {
 		return nil, err
@@ -260,8 +269,18 @@ func write(_ context.Context, call *cli.Call, o *renderFlags) error {
 	if len(c.refused) > 0 {
 		return fmt.Errorf("nothing was written (if no cluster runs the earlier files, use --fresh): %w", c.refused)
 	}
+	if len(c.intruding) > 0 && !o.Prune {
+		return fmt.Errorf("barrage did not write %s, but needs the whole folder %s, so nothing was written: list your own objects under objects in the fleet file, or %s", c.intruding[0], clusterFolder(c.intruding[0]), ownRepository)
+	}
 	if len(c.stale) > 0 && !o.Prune {
-		return fmt.Errorf("%d files below %s do not belong to this fleet file, such as %s, so nothing was written: remove them with --prune, and list your own objects under objects in the fleet file", len(c.stale), o.Out, c.stale[0])
+		return fmt.Errorf("%d files below %s were rendered from an earlier fleet file, such as %s, so nothing was written: remove them with --prune", len(c.stale), o.Out, c.stale[0])
+	}
+
+	// With --prune, the folders of the fleet's clusters have nothing but the rendered files.
+	for _, name := range c.intruding {
+		if c.rendered[name] == nil {
+			c.stale = append(c.stale, name)
+		}
 	}
 
 	if err := c.write(); err != nil {
@@ -277,6 +296,9 @@ func diff(_ context.Context, call *cli.Call, o *renderFlags) error {
 	}
 	if len(c.refused) > 0 {
 		call.Warnf("render would write nothing: %v", c.refused)
+	}
+	if len(c.intruding) > 0 {
+		call.Warnf("render would write nothing: barrage did not write %s", c.intruding[0])
 	}
 	return call.Print(c.view(), c.show)
 }

@@ -66,9 +66,11 @@ func TestRepositoryIsWritten(t *testing.T) {
 	}
 	must(t, "render", desc, "--out", dir)
 
-	// Files that do not belong to the fleet file are only removed with --prune.
+	// Another team's files stay, even with --prune. Nobody is advised to delete a file that was not rendered.
+	theirs := gittest.Write(t, dir, "clusters/production/flux-system/gotk-sync.yaml", "a: b\n")
+	must(t, "render", desc, "--out", dir)
 	mine := gittest.Write(t, dir, "clusters/eu/eu-1/mine.yaml", "a: b\n")
-	if _, err := run(t, "render", desc, "--out", dir); err == nil || !strings.Contains(err.Error(), "clusters/eu/eu-1/mine.yaml") || !strings.Contains(err.Error(), "--prune") {
+	if _, err := run(t, "render", desc, "--out", dir); err == nil || !strings.Contains(err.Error(), "clusters/eu/eu-1/mine.yaml") || strings.Contains(err.Error(), "--prune") {
 		t.Error(err)
 	}
 	if out := must(t, "render", desc, "--out", dir, "--prune"); !strings.Contains(out, "1 removed") {
@@ -77,6 +79,16 @@ func TestRepositoryIsWritten(t *testing.T) {
 	if _, err := os.Stat(mine); err == nil {
 		t.Error("--prune did not remove the file")
 	}
+	wantEqual(t, "the other team's file", contentOf(t, theirs), "a: b\n")
+
+	save(strings.Replace(text, "mode: forecast-only", "mode: off", 1))
+	_, err := run(t, "render", desc, "--out", dir)
+	wantError(t, err, "predictor/kustomization.yaml", "--prune")
+
+	occupied := t.TempDir()
+	gittest.Write(t, occupied, "clusters/eu/eu-1/flux-system/gotk-sync.yaml", "a: b\n")
+	_, err = run(t, "render", desc, "--out", occupied)
+	wantError(t, err, "did not write", "repository of its own")
 
 	save(strings.Replace(text, "# existing: true", "existing: true", 1))
 	var stderr bytes.Buffer

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,8 @@ type comparison struct {
 	rendered              render.Files
 	existing              render.Files
 	added, changed, stale []string        // stale files exist in dir, but are no longer rendered
+	intruding             []string        // not written by Barrage, but in the folder of one of the fleet's clusters
+	unrelated             []string        // not written by Barrage, and in other folders; they are left alone
 	refused               change.Refusals // why the rendered files must not replace the existing ones
 }
 
@@ -47,7 +50,7 @@ func readFolders(dir string) (render.Files, error) {
 		}
 		rel = filepath.ToSlash(rel)
 		if !d.Type().IsRegular() {
-			return fmt.Errorf("%s is not a regular file; remove it", rel)
+			return fmt.Errorf("%s is not a regular file; %s", rel, ownRepository)
 		}
 		existing[rel], err = os.ReadFile(name)
 		return err
@@ -71,11 +74,32 @@ func compare(dir string, existing, rendered render.Files) *comparison {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(c.existing)) {
-		if _, ok := rendered[name]; !ok {
+		content, isRendered := rendered[name]
+		index := clusterFolder(name) + "/barrage.yaml" // every folder that was rendered has one
+		switch {
+		case isRendered && (existing[index] != nil || bytes.Equal(content, existing[name])):
+			// It is ours, and stays.
+		case existing[index] == nil && rendered[index] == nil:
+			c.unrelated = append(c.unrelated, name)
+		case existing[index] == nil || !renderedName.MatchString(name):
+			c.intruding = append(c.intruding, name)
+		default:
 			c.stale = append(c.stale, name)
 		}
 	}
 	return c
+}
+
+const ownRepository = "give the fleet a repository of its own, or use barrage fleet bootstrap, which keeps its manifests on a separate branch"
+
+// renderedName matches the files that any release has rendered.
+var renderedName = regexp.MustCompile(`^clusters/[^/]+/[^/]+/(barrage|kustomization|flux-system/gotk-(components|sync)|` +
+	`(flux-system|base|core|edge|federation|predictor|controller|monitoring|backup|istio|certificates|extra)/(kustomization|objects|rollout|previous-\d+))\.yaml$`)
+
+// clusterFolder returns clusters/REGION/CLUSTER for a file below it.
+func clusterFolder(name string) string {
+	parts := strings.Split(name, "/")
+	return strings.Join(parts[:min(3, len(parts))], "/")
 }
 
 // changedFlux returns the folders of the clusters that gain or lose a Flux of their own.

@@ -35,7 +35,7 @@ func (o remote) open(ctx context.Context, git spec.Git, use func(*rollout.Repo) 
 	}
 
 	return o.clone(git, func(clone *gitrepo.Clone) error {
-		repo, err := rollout.Open(ctx, clone, rollout.RepoOptions{Branch: git.Branch, Source: git.SourceBranch, Signers: o.Signers, Minor: controller.OnlyVersion})
+		repo, err := rollout.Open(ctx, clone, controller.RepoOptions(git, o.Signers))
 		if err != nil {
 			return err
 		}

@@ -41,7 +41,12 @@ func Connect(kubeconfig, namespace string) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return kubernetes{client.Resource(corev1.SchemeGroupVersion.WithResource("secrets")).Namespace(namespace)}, nil
+	return In(client, namespace), nil
+}
+
+// In returns the Secrets of a namespace in a client's cluster.
+func In(client dynamic.Interface, namespace string) Store {
+	return kubernetes{client.Resource(corev1.SchemeGroupVersion.WithResource("secrets")).Namespace(namespace)}
 }
 
 func (k kubernetes) Get(ctx context.Context, name string) (*corev1.Secret, error) {

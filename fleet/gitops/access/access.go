@@ -3,9 +3,14 @@
 package access
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"net/http"
+	"net/netip"
+	"net/url"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -36,7 +41,11 @@ type Kubeconfig struct {
 	namespace string
 	secrets   dynamic.ResourceInterface // in the controller's cluster
 	config    *api.Config
+	stored    []byte // the Secret's entry, when it was loaded
 }
+
+// ErrNoAccount means that Flux has not created the controller's account in a cluster.
+var ErrNoAccount = errors.New("there is no ServiceAccount " + render.ControllerAccount + " yet")
 
 // Load reads the kubeconfig from the controller's cluster, or begins a new one. In that cluster's
 // context, the controller uses its pod's token.
@@ -47,11 +56,11 @@ func Load(ctx context.Context, admin *rest.Config, namespace, kubeContext string
 		return nil, err
 	}
 
-	text, err := readEntry(ctx, k.secrets, render.KubeconfigSecret, render.KubeconfigEntry)
+	k.stored, err = readEntry(ctx, k.secrets, render.KubeconfigSecret, render.KubeconfigEntry)
 	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, err
 	}
-	if k.config, err = clientcmd.Load(text); err != nil {
+	if k.config, err = clientcmd.Load(k.stored); err != nil {
 		return nil, fmt.Errorf("the Secret %s is not a kubeconfig; delete it, and run this again", render.KubeconfigSecret)
 	}
 
@@ -59,7 +68,7 @@ func Load(ctx context.Context, admin *rest.Config, namespace, kubeContext string
 	return k, nil
 }
 
-// Add adds the context of another cluster. Of admin, it copies only the server's address and CA.
+// Add adds the context of another cluster. Of admin, it copies only the server's address, CA and proxy.
 func (k *Kubeconfig) Add(ctx context.Context, admin *rest.Config, kubeContext string) error {
 	token, err := k.token(ctx, admin)
 	if err != nil {
@@ -81,10 +90,75 @@ func (k *Kubeconfig) Add(ctx context.Context, admin *rest.Config, kubeContext st
 		return fmt.Errorf("try the controller's token: %w; if %s is a login proxy, use a kubeconfig with the API server's own address", err, own.Host)
 	}
 
-	k.set(kubeContext, &api.Cluster{
-		Server: own.Host, TLSServerName: own.ServerName, CertificateAuthorityData: own.CAData, InsecureSkipTLSVerify: own.Insecure,
-	}, &api.AuthInfo{Token: token})
+	cluster := &api.Cluster{Server: own.Host, TLSServerName: own.ServerName, CertificateAuthorityData: own.CAData, InsecureSkipTLSVerify: own.Insecure}
+	if proxy := proxyOf(admin); proxy != nil && proxy.User == nil && !isLoopback(proxy) {
+		cluster.ProxyURL = proxy.String()
+	}
+	k.set(kubeContext, cluster, &api.AuthInfo{Token: token})
 	return nil
+}
+
+// SetServer gives a context that has been added another address, without a proxy.
+func (k *Kubeconfig) SetServer(kubeContext, server string) {
+	k.config.Clusters[kubeContext].Server = server
+	k.config.Clusters[kubeContext].ProxyURL = ""
+}
+
+// Server returns the address in a context. It is empty unless the context has the present token of admin's cluster.
+func (k *Kubeconfig) Server(ctx context.Context, admin *rest.Config, kubeContext string) (string, error) {
+	user := k.config.AuthInfos[kubeContext]
+	cluster := k.config.Clusters[kubeContext]
+	if user == nil || cluster == nil {
+		return "", nil
+	}
+
+	secrets, err := k.resource(admin, "secrets")
+	if err != nil {
+		return "", err
+	}
+	token, err := readEntry(ctx, secrets, tokenSecret, corev1.ServiceAccountTokenKey)
+	switch {
+	case err != nil && !apierrors.IsNotFound(err):
+		return "", err
+	case len(token) == 0 || string(token) != user.Token:
+		return "", nil
+	}
+	return cluster.Server, nil
+}
+
+// OnlyFromHere says why a pod cannot use the way in which admin reaches its cluster; empty if it may.
+func OnlyFromHere(admin *rest.Config) string {
+	proxy := proxyOf(admin)
+	server, err := url.Parse(admin.Host)
+	switch {
+	case proxy != nil && isLoopback(proxy):
+		return "your kubeconfig uses a proxy on this machine"
+	case proxy != nil && proxy.User != nil:
+		return "your kubeconfig uses a proxy with your own credentials"
+	case proxy == nil && err == nil && isLoopback(server):
+		return "your kubeconfig has the local address " + admin.Host
+	}
+	return ""
+}
+
+// proxyOf returns the proxy-url of a kubeconfig; nil if it has none.
+func proxyOf(admin *rest.Config) *url.URL {
+	if admin.Proxy == nil {
+		return nil
+	}
+	proxy, _ := admin.Proxy(&http.Request{URL: &url.URL{}}) // it is the same for all requests
+	return proxy
+}
+
+func isLoopback(u *url.URL) bool {
+	ip, _ := netip.ParseAddr(u.Hostname())
+	return u.Hostname() == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
+}
+
+// IsSaved reports whether the Secret had this content when it was loaded.
+func (k *Kubeconfig) IsSaved() bool {
+	text, err := clientcmd.Write(*k.config)
+	return err == nil && bytes.Equal(text, k.stored)
 }
 
 // Save writes the Secret that the controller mounts.
@@ -109,7 +183,7 @@ func (k *Kubeconfig) token(ctx context.Context, admin *rest.Config) (string, err
 		_, err = accounts.Get(ctx, render.ControllerAccount, metav1.GetOptions{})
 	}
 	if apierrors.IsNotFound(err) {
-		return "", fmt.Errorf("there is no ServiceAccount %s yet; first run barrage fleet rollout with this fleet file", render.ControllerAccount)
+		return "", fmt.Errorf("%w; first run barrage fleet rollout with this fleet file", ErrNoAccount)
 	} else if err != nil {
 		return "", err
 	}

@@ -1,9 +1,12 @@
 package access
 
 import (
+	"context"
 	"encoding/json"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"path"
 	"strings"
 	"sync"
@@ -61,5 +64,45 @@ func TestFailedClusterKeepsItsEarlierToken(t *testing.T) {
 		if users := k.config.AuthInfos; users["us"].Token != "first" || users["eu"].Token != "" || users["eu"].TokenFile == "" {
 			t.Errorf("us: %+v, eu: %+v", users["us"], users["eu"])
 		}
+	}
+}
+
+func TestLocalRoutesAreRecognised(t *testing.T) {
+	for _, c := range []struct{ server, proxy, want string }{
+		{server: "https://k8s.example.com"},
+		{server: "https://127.0.0.1:6443", proxy: "http://proxy.example.com:3128"},
+		{server: "https://localhost:6443", want: "local address"},
+		{server: "https://[::1]:6443", want: "local address"},
+		{"https://k8s.example.com", "socks5://127.0.0.1:1080", "on this machine"},
+		{"https://k8s.example.com", "http://ann:secret@proxy.example.com", "your own credentials"},
+	} {
+		admin := &rest.Config{Host: c.server}
+		if c.proxy != "" {
+			admin.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(c.proxy) }
+		}
+		if got := OnlyFromHere(admin); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s through %q: got %q, want %q", c.server, c.proxy, got, c.want)
+		}
+	}
+}
+
+func TestProxyIsKept(t *testing.T) {
+	const proxy = "http://proxy.example.com:3128"
+	admin := cluster(t, "us-token", "")
+	address := strings.TrimPrefix(admin.Host, "http://")
+	admin.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(proxy) }
+	admin.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) { // the server is its own proxy
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+
+	k, err := Load(t.Context(), cluster(t, "eu-token", ""), "barrage", "eu")
+	if err == nil {
+		err = k.Add(t.Context(), admin, "us")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := k.config.Clusters["us"].ProxyURL; got != proxy {
+		t.Errorf("got the proxy %q, want %q", got, proxy)
 	}
 }

@@ -281,7 +281,7 @@ func Folders(f *spec.Fleet) (dirs []string) {
 // startFlux says how an operator starts a new cluster.
 func (c *Change) startFlux(name string) string {
 	_, cl := c.withLeaving.Cluster(name)
-	return fmt.Sprintf("git pull, then: kubectl --context %s apply --server-side -k %s/flux-system (twice, if it installs Flux)", cl.Context, c.want[name].dir)
+	return fmt.Sprintf("run barrage fleet bootstrap; or git pull, then: kubectl --context %s apply --server-side -k %s/flux-system (twice, if it installs Flux)", cl.Context, c.want[name].dir)
 }
 
 func clone(f *spec.Fleet) *spec.Fleet { return filterClusters(f, func(string) bool { return true }) }

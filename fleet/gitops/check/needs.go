@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/fleet/gitops/observe"
 	"github.com/barrage-im/barrage/fleet/gitops/render"
@@ -27,7 +26,7 @@ func objectsIn(files render.Files, folder string) (list []*object, err error) {
 		}
 		for text := range bytes.SplitSeq(files[name], []byte("\n---\n")) {
 			o := &object{}
-			if err := yaml.Unmarshal(text, &o.Object); err != nil {
+			if o.Object, err = render.ParseObject(slices.Concat(text, []byte("\n"))); err != nil {
 				return nil, fmt.Errorf("read %s: %w", name, err)
 			}
 			if o.GetKind() != "" {
@@ -130,10 +129,16 @@ func (c *cluster) issuers(ctx context.Context) error {
 	return nil
 }
 
-// secrets checks the Secrets that the rendered objects use, but do not create.
-func (c *cluster) secrets(ctx context.Context) error {
+// NeededSecrets returns the Secrets that the rendered files of a cluster use, but do not create, each as NAMESPACE/NAME.
+func NeededSecrets(f *spec.Fleet, files render.Files, cluster string) ([]string, error) {
+	region, _ := f.Cluster(cluster)
+	objects, err := objectsIn(files, render.Dir(region.Name, cluster))
+	return neededSecrets(f, objects, cluster), err
+}
+
+func neededSecrets(f *spec.Fleet, objects []*object, cluster string) []string {
 	used, created := map[string]bool{}, map[string]bool{} // by NAMESPACE/NAME
-	for _, o := range c.rendered {
+	for _, o := range objects {
 		switch prefix := o.GetNamespace() + "/"; {
 		case prefix == "/":
 			// Objects without a namespace are skipped.
@@ -151,19 +156,19 @@ func (c *cluster) secrets(ctx context.Context) error {
 	}
 
 	// Each core node needs its certificate. The search above misses most of them, because pods mount them as optional.
-	for _, n := range c.fleet.Nodes() {
-		if n.Cluster == c.Name {
-			used[c.fleet.Namespace+"/"+n.Name+"-tls"] = true
+	for _, n := range f.Nodes() {
+		if n.Cluster == cluster {
+			used[f.Namespace+"/"+n.Name+"-tls"] = true
 		}
 	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(used)), func(secret string) bool { return created[secret] })
+}
 
+// secrets checks that the needed Secrets exist.
+func (c *cluster) secrets(ctx context.Context) error {
 	var missing []string
 	essentialMissing := false
-	for _, secret := range slices.Sorted(maps.Keys(used)) {
-		if created[secret] {
-			continue
-		}
-
+	for _, secret := range neededSecrets(c.fleet, c.rendered, c.Name) {
 		namespace, name, _ := strings.Cut(secret, "/")
 		exists, err := c.exists(ctx, "/api/v1/namespaces/"+namespace+"/secrets/"+name)
 		if err != nil {
@@ -177,7 +182,7 @@ func (c *cluster) secrets(ctx context.Context) error {
 	}
 
 	names := strings.Join(missing, ", ")
-	remedy := "create them with kubectl create secret"
+	remedy := "run barrage fleet bootstrap, or create them with kubectl create secret"
 	if c.fleet.Secrets.Decryption != "" {
 		remedy += "; those of the fleet's namespace can be in secrets/" + c.Name + " instead"
 	}

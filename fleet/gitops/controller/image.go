@@ -22,6 +22,11 @@ const imageTimeout = 20 * time.Second
 // It uses the credentials of docker login. Registries at private addresses may use plain
 // HTTP; others may only if plain is true.
 func QueryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Digest, status int, err error) {
+	return QueryRegistryWith(ctx, v, plain, authn.DefaultKeychain)
+}
+
+// QueryRegistryWith is QueryRegistry with other credentials.
+func QueryRegistryWith(ctx context.Context, v spec.Version, plain bool, keychain authn.Keychain) (ref name.Digest, status int, err error) {
 	var options []name.Option
 	if plain {
 		options = append(options, name.Insecure)
@@ -33,7 +38,7 @@ func QueryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Di
 
 	ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 	defer cancel()
-	_, err = registry.Head(ref, registry.WithContext(ctx), registry.WithAuthFromKeychain(authn.DefaultKeychain))
+	_, err = registry.Head(ref, registry.WithContext(ctx), registry.WithAuthFromKeychain(keychain))
 
 	var response *transport.Error
 	if errors.As(err, &response) {
@@ -53,7 +58,7 @@ func checkPullable(ctx context.Context, v spec.Version, plain bool) error {
 	case status == http.StatusNotFound:
 		return fmt.Errorf("the registry does not have %s (%s), so nothing was rolled out; push the image first", ref, v.Tag)
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return fmt.Errorf("the registry denies access to %s: run docker login %s, or use --unchecked (the controller: flux.pull or skip_image_check)", ref, ref.RegistryStr())
+		return fmt.Errorf("the registry denies access to %s: run docker login %s, or use --unchecked (the controller: flux.pull, barrage fleet bootstrap --replace registry, or skip_image_check)", ref, ref.RegistryStr())
 	}
 	return fmt.Errorf("check that the image exists: %w", err)
 }

@@ -35,18 +35,28 @@ var (
 const (
 	transferTimeout = 5 * time.Minute
 	cacheSize       = 8 * cache.MiByte
-
-	// The committer, unless git has one configured.
-	defaultName  = "barrage fleet"
-	defaultEmail = "fleet@barrage.invalid"
 )
+
+// An Author is the author and committer of a commit.
+type Author struct{ Name, Email string }
+
+// defaultAuthor is used unless the commit has an author, or git has one configured.
+var defaultAuthor = Author{"barrage fleet", "fleet@barrage.invalid"}
+
+// A NewCommit is a commit that is about to be stored.
+type NewCommit struct {
+	Tree    plumbing.Hash
+	Parents []plumbing.Hash
+	Message string
+	Author  Author // zero: the default
+}
 
 // A Backend does what needs credentials or keys.
 type Backend interface {
 	// Fetch stores the objects of a branch, and returns its newest commit.
 	Fetch(ctx context.Context, branch string) (plumbing.Hash, error)
 	// Commit stores a commit, and signs it if there is a key.
-	Commit(ctx context.Context, tree, parent plumbing.Hash, message string) (plumbing.Hash, error)
+	Commit(ctx context.Context, c NewCommit) (plumbing.Hash, error)
 	// Push creates a branch, or moves it forward.
 	Push(ctx context.Context, commit plumbing.Hash, branch string) error
 }
@@ -93,7 +103,7 @@ func Open(o Options) (*Clone, error) {
 	if _, err := exec.LookPath("git"); err == nil && o.Credentials == "" {
 		return New(name, store, &program{o, store}), nil
 	}
-	return New(name, store, &library{o, store, remote}), nil
+	return New(name, store, &library{Options: o, store: store, remote: remote}), nil
 }
 
 // Fetch returns the newest commit of a branch.

@@ -37,7 +37,7 @@ func overHTTPS(t *testing.T, bare string) gitrepo.Options {
 	t.Helper()
 	backend := &cgi.Handler{Path: need.Program(t, "git"), Args: []string{"http-backend"}, Env: []string{"GIT_PROJECT_ROOT=" + filepath.Dir(bare), "GIT_HTTP_EXPORT_ALL=1", "REMOTE_USER=bot"}}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if user, password, _ := r.BasicAuth(); user != "bot" || password != "secret" {
+		if user, password, _ := r.BasicAuth(); user != "bot" && user != "x-access-token" || password != "secret" {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}

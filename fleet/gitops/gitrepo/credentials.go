@@ -28,29 +28,48 @@ type credentials struct {
 }
 
 // secretEntries are the names that Flux uses.
-var secretEntries = []string{"username", "password", "bearerToken", "ca.crt", "caFile", "tls.crt", "tls.key", "identity", "known_hosts"}
+var secretEntries = []string{
+	"username", "password", "bearerToken", "ca.crt", "caFile", "tls.crt", "tls.key", "identity", "known_hosts",
+	AppKeyEntry, "githubAppID", "githubAppInstallationID", "githubAppBaseURL",
+}
 
-// readCredentials reads the credentials for the URL remote from a Secret mounted at dir. If dir is "", there are none.
-func readCredentials(dir, remote string) (c credentials, err error) {
-	endpoint, err := transport.NewEndpoint(remote)
-	if err != nil || dir == "" {
-		return c, err
-	}
-
+// ReadSecret returns the entries of a Git Secret of Flux, from a directory with a file for each.
+func ReadSecret(dir string) (map[string]string, error) {
 	secret := map[string]string{}
 	for _, name := range secretEntries {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 			secret[name] = strings.TrimRight(string(text), "\r\n")
 		} else if !errors.Is(err, fs.ErrNotExist) {
-			return c, err
+			return nil, err
 		}
 	}
 
+	if len(secret) == 0 {
+		return nil, fmt.Errorf("%s has no Git credentials; want username and password, bearerToken, identity and known_hosts, or the entries of a GitHub App", dir)
+	}
+	return secret, nil
+}
+
+// credentials reads the credentials from the mounted Secret, if there is one.
+func (l *library) credentials(ctx context.Context) (c credentials, err error) {
+	endpoint, err := transport.NewEndpoint(l.URL)
+	if err != nil || l.Credentials == "" {
+		return c, err
+	}
+	secret, err := ReadSecret(l.Credentials)
+	if err != nil {
+		return c, err
+	}
+
 	switch {
-	case len(secret) == 0:
-		return c, fmt.Errorf("%s has no Git credentials; want username and password, bearerToken, or identity and known_hosts", dir)
 	case endpoint.Protocol == "ssh":
-		return sshCredentials(dir, secret, endpoint)
+		return sshCredentials(l.Credentials, secret, endpoint)
+	case secret[AppKeyEntry] != "":
+		token, err := l.app.get(ctx, secret)
+		if err != nil {
+			return c, fmt.Errorf("log in as a GitHub App: %w", err)
+		}
+		c.auth = &http.BasicAuth{Username: "x-access-token", Password: token}
 	case secret["bearerToken"] != "":
 		c.auth = &http.TokenAuth{Token: secret["bearerToken"]}
 	case secret["password"] != "":

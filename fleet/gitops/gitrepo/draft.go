@@ -14,6 +14,8 @@ import (
 
 // A Draft is the files of a new commit. Commit returns the first error of its edits.
 type Draft struct {
+	Author Author // zero: git's own, or a placeholder
+
 	clone  *Clone
 	parent string
 	before object.TreeEntry // the parent's root folder
@@ -21,8 +23,11 @@ type Draft struct {
 	err    error
 }
 
-// Draft begins a commit with the files of its parent.
+// Draft begins a commit with the files of its parent. Without a parent, it begins a new history.
 func (c *Clone) Draft(parent string) *Draft {
+	if parent == "" {
+		return &Draft{clone: c}
+	}
 	root, err := c.entry(parent, "")
 	return &Draft{clone: c, parent: parent, before: root, root: root, err: err}
 }
@@ -58,7 +63,11 @@ func (d *Draft) Commit(ctx context.Context, message string) (string, error) {
 		return "", d.err
 	}
 
-	hash, err := d.clone.backend.Commit(ctx, d.root.Hash, plumbing.NewHash(d.parent), message)
+	commit := NewCommit{Tree: d.root.Hash, Message: message, Author: d.Author}
+	if d.parent != "" {
+		commit.Parents = []plumbing.Hash{plumbing.NewHash(d.parent)}
+	}
+	hash, err := d.clone.backend.Commit(ctx, commit)
 	return hash.String(), err
 }
 

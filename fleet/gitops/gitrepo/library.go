@@ -1,6 +1,7 @@
 package gitrepo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,10 +21,11 @@ type library struct {
 	Options
 	store  storage.Storer
 	remote *git.Remote
+	app    appToken
 }
 
 func (l *library) Fetch(ctx context.Context, branch string) (plumbing.Hash, error) {
-	c, err := readCredentials(l.Credentials, l.URL)
+	c, err := l.credentials(ctx)
 	if err != nil {
 		return plumbing.ZeroHash, err
 	}
@@ -41,9 +43,10 @@ func (l *library) Fetch(ctx context.Context, branch string) (plumbing.Hash, erro
 	return fetched(l.store, branch)
 }
 
-func (l *library) Commit(_ context.Context, tree, parent plumbing.Hash, message string) (plumbing.Hash, error) {
-	who := object.Signature{Name: defaultName, Email: defaultEmail, When: time.Now()}
-	commit := &object.Commit{Author: who, Committer: who, Message: message, TreeHash: tree, ParentHashes: []plumbing.Hash{parent}}
+func (l *library) Commit(_ context.Context, c NewCommit) (plumbing.Hash, error) {
+	author := cmp.Or(c.Author, defaultAuthor)
+	who := object.Signature{Name: author.Name, Email: author.Email, When: time.Now()}
+	commit := &object.Commit{Author: who, Committer: who, Message: c.Message, TreeHash: c.Tree, ParentHashes: c.Parents}
 	if l.Sign != "" {
 		if err := sign(commit, l.Sign); err != nil {
 			return plumbing.ZeroHash, fmt.Errorf("sign with %s, which must be a private SSH key without a passphrase: %w", l.Sign, err)
@@ -53,7 +56,7 @@ func (l *library) Commit(_ context.Context, tree, parent plumbing.Hash, message 
 }
 
 func (l *library) Push(ctx context.Context, commit plumbing.Hash, branch string) error {
-	c, err := readCredentials(l.Credentials, l.URL)
+	c, err := l.credentials(ctx)
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,13 @@
 package gitrepo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -34,17 +36,25 @@ func (p *program) Fetch(ctx context.Context, branch string) (plumbing.Hash, erro
 	return fetched(p.store, branch)
 }
 
-func (p *program) Commit(ctx context.Context, tree, parent plumbing.Hash, message string) (plumbing.Hash, error) {
-	var settings []string
+func (p *program) Commit(ctx context.Context, c NewCommit) (plumbing.Hash, error) {
 	// This command fails if the user has no name or email address configured.
 	if _, err := p.git(ctx, nil, "", "var", "GIT_COMMITTER_IDENT"); err != nil {
-		settings = append(settings, "user.name="+defaultName, "user.email="+defaultEmail)
+		c.Author = cmp.Or(c.Author, defaultAuthor)
+	}
+
+	var settings []string
+	if c.Author != (Author{}) {
+		settings = append(settings, "user.name="+c.Author.Name, "user.email="+c.Author.Email)
 	}
 	if p.Sign != "" {
 		settings = append(settings, "gpg.format=ssh", "user.signingkey="+p.Sign, "commit.gpgsign=true")
 	}
 
-	args := []string{"commit-tree", "-p", parent.String()}
+	args := []string{"commit-tree"}
+	for _, parent := range c.Parents {
+		args = append(args, "-p", parent.String())
+	}
+
 	sign, err := p.git(ctx, settings, "", "config", "--type=bool", "--default=false", "commit.gpgsign")
 	if err != nil {
 		return plumbing.ZeroHash, err
@@ -53,7 +63,7 @@ func (p *program) Commit(ctx context.Context, tree, parent plumbing.Hash, messag
 		args = append(args, "-S")
 	}
 
-	out, err := p.git(ctx, settings, message, append(args, tree.String())...)
+	out, err := p.git(ctx, settings, c.Message, append(args, c.Tree.String())...)
 	return plumbing.NewHash(out), err
 }
 
@@ -95,4 +105,18 @@ func run(ctx context.Context, options []string, stdin string, args ...string) (s
 func CheckedOut(ctx context.Context, dir, commit string) bool {
 	_, err := run(ctx, []string{"-C", dir}, "", "merge-base", "--is-ancestor", commit, "HEAD")
 	return err == nil
+}
+
+// WorkTree returns the root of the innermost work tree that contains an absolute path, which need not exist.
+// It is empty if there is none. ignored reports whether git ignores the path there.
+func WorkTree(ctx context.Context, path string) (root string, ignored bool) {
+	for root = path; ; root = filepath.Dir(root) {
+		if _, err := os.Lstat(filepath.Join(root, ".git")); err == nil {
+			_, err := run(ctx, []string{"-C", root}, "", "check-ignore", "--quiet", path)
+			return root, err == nil
+		}
+		if root == filepath.Dir(root) {
+			return "", false
+		}
+	}
 }

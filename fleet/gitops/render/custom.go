@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 
@@ -89,20 +90,58 @@ func (c *cluster) userObject(o object) (object, error) {
 	return o, checkFields(parsed)
 }
 
-// applyPatches applies the fleet's patches to a YAML stream, and then the cluster's.
-func (c *cluster) applyPatches(stream []byte) ([]byte, error) {
+// applyPatches applies the fleet's patches to a YAML stream, and then the cluster's. It leaves out those that are not wanted.
+func (c *cluster) applyPatches(stream []byte, wanted func(key string, p spec.Patch) bool) ([]byte, error) {
 	for _, a := range c.additions() {
 		for i, p := range a.Patches {
 			key := fmt.Sprintf("%spatches[%d]", a.prefix, i)
+			if !wanted(key, p) {
+				continue
+			}
+
 			changed, matched, err := applyPatch(stream, p)
 			if err != nil {
 				return nil, c.fleet.Errorf(key, "%v", err)
 			}
 			stream = changed
 			c.patched[key] = matched || c.patched[key]
+			if matched {
+				c.matched = append(c.matched, key)
+			}
 		}
 	}
 	return stream, nil
+}
+
+// The kinds of Flux's objects, and the names of its controllers' Deployments and ServiceAccounts.
+var (
+	fluxKinds       = []string{"GitRepository", "Kustomization", "Receiver", "Provider", "Alert", "ImageRepository", "ImagePolicy", "ImageUpdateAutomation"}
+	fluxControllers = []string{"source-controller", "kustomize-controller", "notification-controller", "image-reflector-controller", "image-automation-controller"}
+)
+
+// patchFlux applies the patches that are meant for Flux: they name one of its kinds or controllers, and select
+// nothing else in the cluster. A patch of all Deployments, or of the user's own Kustomization, leaves Flux alone.
+func (c *cluster) patchFlux(dir string) (err error) {
+	matchedParts := slices.Clone(c.matched)
+	for _, name := range []string{"flux-system/gotk-components.yaml", "flux-system/gotk-sync.yaml", "barrage.yaml"} {
+		file := path.Join(dir, name)
+		if c.files[file] == nil {
+			continue
+		}
+
+		c.files[file], err = c.applyPatches(c.files[file], func(key string, p spec.Patch) bool {
+			_, target, _ := readPatch(p) // the parts have reported any mistake
+			namesFlux := slices.Contains(fluxKinds, target.Kind)
+			if path.Base(name) == "gotk-components.yaml" {
+				namesFlux = slices.Contains(fluxControllers, target.Name)
+			}
+			return namesFlux && !slices.Contains(matchedParts, key)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func applyPatch(stream []byte, p spec.Patch) (changed []byte, matched bool, err error) {

@@ -185,3 +185,28 @@ func TestPublicCertificateNamesHostsAndAddresses(t *testing.T) {
 		`"wss://eu.example.com/v1/ws"`, `"wss://eu.example.com/v1/ws", "tcps://eu.example.com:8444", "wss://[2001:db8::1]:443/v1/ws", "wss://203.0.113.7/v1/ws"`))
 	contains(t, string(files["clusters/eu/eu-1/edge/objects.yaml"]), "dnsNames:\n  - eu.example.com\n  ipAddresses:\n  - 2001:db8::1\n  - 203.0.113.7\n")
 }
+
+func TestPatchesReachFluxOnlyByName(t *testing.T) {
+	const patches = `patches:
+  - {target: {kind: GitRepository}, patch: {spec: {provider: github}}}
+  - {target: {kind: Kustomization, name: barrage-edge}, patch: {spec: {timeout: 77m}}}
+  - {target: {kind: ServiceAccount, name: source-controller}, patch: {metadata: {annotations: {role: reader}}}}
+  - {target: {kind: ServiceAccount}, patch: {metadata: {annotations: {only: barrage}}}}
+  - {target: {kind: Kustomization}, patch: {metadata: {annotations: {only: mine}}}}
+objects: [{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, metadata: {name: mine}}]
+core:
+`
+	components := Components{Usual: []byte("apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: source-controller}\n")}
+	files, err := Render(fleet(t, "core:\n", patches), components)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, want := range map[string]string{"flux-system/gotk-sync.yaml": "provider: github", "barrage.yaml": "timeout: 77m", "flux-system/gotk-components.yaml": "role: reader"} {
+		got := string(files["clusters/us/us-1/"+name])
+		contains(t, got, want)
+		if strings.Contains(got, "only:") {
+			t.Errorf("%s has a patch that is meant for other objects:\n%s", name, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
@@ -10,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // driftInterval is how often Flux compares a cluster with the repository even if
@@ -32,7 +35,7 @@ func shortHash(of ...any) string {
 }
 
 // flux writes Flux itself unless the cluster has one, its source, and the parts in their order.
-func (c *cluster) flux(parts []component, components []byte) {
+func (c *cluster) flux(parts []component, components []byte) error {
 	dir := Dir(c.region.Name, c.spec.Name)
 	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile("flux-system", "barrage.yaml"))
 
@@ -103,6 +106,7 @@ func (c *cluster) flux(parts []component, components []byte) {
 	c.put(path.Join(dir, "flux-system/gotk-sync.yaml"), sync...)
 
 	c.fluxParts(dir, parts)
+	return c.patchFlux(dir)
 }
 
 // fluxParts writes barrage.yaml, which has a Kustomization for each part.
@@ -181,7 +185,8 @@ func (c *cluster) images() []object {
 		repository["secretRef"] = object{"name": c.fleet.Flux.Pull}
 	}
 
-	author := object{"name": "barrage fleet", "email": "fleet@" + c.fleet.Name + ".invalid"}
+	who := cmp.Or(c.fleet.Git.Author, spec.Author{Name: "barrage fleet", Email: "fleet@" + c.fleet.Name + ".invalid"})
+	author := object{"name": who.Name, "email": who.Email}
 	commit := object{"author": author, "messageTemplate": "fleet: a new image\n\n{{ range .Changed.Changes }}{{ .OldValue }} -> {{ .NewValue }}\n{{ end }}"}
 	return []object{
 		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImageRepository", "barrage", repository),
@@ -217,8 +222,8 @@ func lockdown() list {
 }
 
 // fluxObject returns an object in Flux's namespace.
-func (c *cluster) fluxObject(apiVersion, kind, name string, spec any) object {
-	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name, "namespace": c.spec.Flux.Namespace}, "spec": spec}
+func (c *cluster) fluxObject(apiVersion, kind, name string, fields any) object {
+	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name, "namespace": c.spec.Flux.Namespace}, "spec": fields}
 }
 
 // put writes objects as a YAML stream.

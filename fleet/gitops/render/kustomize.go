@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"sync"
 
 	"sigs.k8s.io/kustomize/api/krusty"
@@ -22,6 +23,31 @@ func kustomize(mem filesys.FileSystem, k object) (resmap.ResMap, error) {
 		return nil, err
 	}
 	return krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(mem, workDir)
+}
+
+// Build returns the objects that Flux would apply for a folder of rendered files, in their order.
+func Build(files Files, dir string) (objects []map[string]any, err error) {
+	mem := filesys.MakeFsInMemory()
+	for name, content := range files {
+		if inDir, ok := strings.CutPrefix(name, dir+"/"); ok {
+			if err := mem.WriteFile(workDir+"/"+inDir, content); err != nil {
+				return nil, err
+			}
+		}
+	}
+
+	built, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(mem, workDir)
+	if err != nil {
+		return nil, fmt.Errorf("build %s: %w", dir, err)
+	}
+	for _, resource := range built.Resources() {
+		o, err := resource.Map()
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, o)
+	}
+	return objects, nil
 }
 
 // maxCachedBuilds is enough for two versions of a fleet of 60 clusters. A build has about 10 KB.

@@ -49,7 +49,7 @@ func Render(f *spec.Fleet, components Components) (Files, error) {
 
 	for _, key := range slices.Sorted(maps.Keys(patched)) {
 		if !patched[key] && !f.Partial {
-			return nil, f.Errorf(key, "no object matches the patch; barrage fleet render shows the kinds and names, in clusters/REGION/CLUSTER/PART/objects.yaml")
+			return nil, f.Errorf(key, "no object matches the patch; barrage fleet render shows the kinds and names, in clusters/REGION/CLUSTER/PART/objects.yaml, and a patch of Flux must name its kind or controller")
 		}
 	}
 	return files, nil
@@ -65,7 +65,9 @@ func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
 
 	c := &cluster{fleet: &quiet, files: Files{}, patched: map[string]bool{}}
 	c.region, c.spec = f.Cluster(name)
-	c.flux([]component{c.base()}, components.Usual)
+	if err := c.flux([]component{c.base()}, components.Usual); err != nil {
+		return nil, err
+	}
 	return c.files, c.build(c.base())
 }
 
@@ -90,6 +92,7 @@ type cluster struct {
 	files  Files
 
 	patched map[string]bool // whether a patch of the user has matched an object, by its key
+	matched []string        // the keys of the patches that have matched in this cluster
 	ids     []resid.ResId   // of the objects rendered so far
 
 	holders     []holder         // the processes that have requested a certificate so far
@@ -153,11 +156,9 @@ func (c *cluster) render(components Components) error {
 	}
 
 	if c.watchesImages() {
-		c.flux(parts, components.Images)
-	} else {
-		c.flux(parts, components.Usual)
+		return c.flux(parts, components.Images)
 	}
-	return nil
+	return c.flux(parts, components.Usual)
 }
 
 // FleetAnnotation has the fleet's name, on its namespace.
@@ -256,7 +257,7 @@ func (c *cluster) build(p component) error {
 
 // write applies the user's patches to a part's objects, and writes its folder.
 func (c *cluster) write(p component, objects []byte) error {
-	patched, err := c.applyPatches(objects)
+	patched, err := c.applyPatches(objects, func(string, spec.Patch) bool { return true })
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,8 @@ type RepoOptions struct {
 	Signers string // file or directory of public keys; empty: signatures are not checked
 	// Minor reports whether a change of the fleet file needs no signature, such as one of the version alone.
 	Minor func(before, after []byte) bool
+	// Author returns the author that a fleet file asks for, and false if the file cannot be read.
+	Author func(fleetFile []byte) (gitrepo.Author, bool)
 }
 
 // A Repo is the fleet's repository, as of the last Fetch or Commit. It is not safe for concurrent use.
@@ -144,6 +146,7 @@ func (r *Repo) Commit(ctx context.Context, c Change) (commit string, err error) 
 // commit makes a commit on top of branch. It pushes the commit to otherBranches first, and then to branch.
 func (r *Repo) commit(ctx context.Context, c Change, branch string, otherBranches ...string) (commit string, err error) {
 	draft := r.git.Draft(r.heads[branch])
+	draft.Author = r.author(c)
 	unsigned, err := r.unsigned(branch)
 	if err != nil {
 		return "", err
@@ -189,6 +192,27 @@ func (r *Repo) TakePushError() error {
 	err := r.pushErr
 	r.pushErr = nil
 	return err
+}
+
+// author returns the author of a change. The newest fleet file decides, and not the one that is being rolled
+// out, because a server that refuses the author would also refuse the rollout that corrects it.
+func (r *Repo) author(c Change) gitrepo.Author {
+	newest, _ := r.Newest()                   // nil if there is none
+	running, _ := r.Show(r.Head(), FleetFile) // the same
+	candidates := [][]byte{newest, running}
+	if !r.TwoBranches() {
+		candidates = [][]byte{c.Files[FleetFile], newest}
+	}
+
+	for _, text := range candidates {
+		if text == nil || r.Author == nil {
+			continue
+		}
+		if author, ok := r.Author(text); ok {
+			return author
+		}
+	}
+	return gitrepo.Author{}
 }
 
 func (c Change) apply(draft *gitrepo.Draft) error {

@@ -48,7 +48,7 @@ func (c *checker) controller() {
 		c.bad("controller.cluster", "%q: name a cluster of the fleet, or remove controller", ctl.Cluster)
 	}
 	if c.f.Git.SourceBranch == "" {
-		c.bad("controller", "it needs git.source_branch: run barrage fleet migrate before you add it")
+		c.bad("controller", "it needs git.source_branch: barrage fleet bootstrap sets that for a new fleet, and barrage fleet migrate for a running one")
 	}
 
 	if ctl.GitSecret == "" && c.f.Git.Secret != "" {
@@ -67,7 +67,7 @@ func (c *checker) controller() {
 
 func (c *checker) canaryKeys(keys []Key) {
 	if len(keys) == 0 && c.f.HasCanaries() {
-		c.bad("controller.canary_keys", "a wave has gate.canary, so the controller needs a key: barrage token new-key makes a pair")
+		c.bad("controller.canary_keys", "a wave has gate.canary, so the controller needs a key: barrage fleet bootstrap adds one")
 	}
 
 	var others []Key

@@ -47,6 +47,21 @@ var (
 // Parse reads a fleet file. name is the file's name for errors. It reports all
 // mistakes at once, each with its line and what to do.
 func Parse(name string, text []byte) (*Fleet, error) {
+	f, err := Decode(name, text)
+	if err != nil {
+		return nil, err
+	}
+
+	c := checker{f: f}
+	c.fleet()
+	if len(c.errs) > 0 {
+		return nil, errors.Join(c.errs...)
+	}
+	return f, nil
+}
+
+// Decode reads a fleet file that may be incomplete. It checks only the keys and the types of their values.
+func Decode(name string, text []byte) (*Fleet, error) {
 	f := Defaults()
 	f.file = name
 	lines, err := config.ParseYAML(name, text, &f)
@@ -55,12 +70,6 @@ func Parse(name string, text []byte) (*Fleet, error) {
 	}
 	f.lines = lines
 	fill(&f)
-
-	c := checker{f: &f}
-	c.fleet()
-	if len(c.errs) > 0 {
-		return nil, errors.Join(c.errs...)
-	}
 	return &f, nil
 }
 
@@ -217,6 +226,14 @@ func (c *checker) git() {
 	if g.Interval < time.Second || g.Interval > time.Hour {
 		c.bad("git.interval", "%s: use 1s to 1h", g.Interval)
 	}
+	if g.Author != (Author{}) && !g.Author.Valid() {
+		c.bad("git.author", "want a name and an address, such as {name: Fleet, email: fleet@example.com}")
+	}
+}
+
+// Valid reports whether the author is complete, and fits into the header of a commit.
+func (a Author) Valid() bool {
+	return strings.TrimSpace(a.Name) != "" && strings.Contains(a.Email, "@") && !strings.ContainsAny(a.Name+a.Email, "<>\n\x00")
 }
 
 func (c *checker) flux() {

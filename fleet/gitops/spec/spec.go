@@ -65,6 +65,13 @@ type Git struct {
 	Interval time.Duration `yaml:"interval" help:"how often Flux reads the repository"`
 
 	SourceBranch string `yaml:"source_branch" help:"branch on which you and image automation edit the fleet file, so that only rollouts write to git.branch; empty: git.branch is used for both"`
+	Author       Author `yaml:"author"`
+}
+
+// An Author is the author and committer of the commits that Barrage makes.
+type Author struct {
+	Name  string `yaml:"name" help:"name in the commits of rollouts and image updates; empty: git's own setting, or barrage fleet"`
+	Email string `yaml:"email" help:"address in those commits, for a server that accepts only known ones"`
 }
 
 // Source returns the branch that has the newest fleet file.

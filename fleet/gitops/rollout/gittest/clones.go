@@ -61,9 +61,9 @@ func (m *Memory) Fetch(_ context.Context, branch string) (plumbing.Hash, error) 
 }
 
 // Commit implements gitrepo.Backend.
-func (m *Memory) Commit(_ context.Context, tree, parent plumbing.Hash, message string) (plumbing.Hash, error) {
+func (m *Memory) Commit(_ context.Context, c gitrepo.NewCommit) (plumbing.Hash, error) {
 	who := object.Signature{Name: "t", Email: "t@example.com", When: m.now()}
-	return m.save(&object.Commit{Author: who, Committer: who, Message: message, TreeHash: tree, ParentHashes: []plumbing.Hash{parent}}), nil
+	return m.save(&object.Commit{Author: who, Committer: who, Message: c.Message, TreeHash: c.Tree, ParentHashes: c.Parents}), nil
 }
 
 // Push implements gitrepo.Backend.

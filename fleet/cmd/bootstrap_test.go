@@ -1,0 +1,398 @@
+package cmd
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+)
+
+func wantText(t *testing.T, got string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(got, text) {
+			t.Errorf("%q is not in:\n%s", text, got)
+		}
+	}
+}
+
+func forgetCredentials(t *testing.T) {
+	t.Helper()
+	for _, variable := range []string{"GIT_USER", "GIT_TOKEN", "GIT_READ_TOKEN", "REGISTRY_USER", "REGISTRY_TOKEN"} {
+		t.Setenv(variable, "")
+	}
+}
+
+func TestBootstrapSetsUpFleetOnce(t *testing.T) {
+	s := newSite(t, "  replicas: 1\n", "  replicas: 1\n  webhooks: private\n")
+	empty := s.state()
+
+	plan, err := s.bootstrap()
+	wantError(t, err, "nothing was changed", "--yes")
+	wantText(t, plan, "tokens.pem", "push the manifests", "us-1: install Flux", "flux-system/fleet-git", "TEST certificate")
+	wantEqual(t, "state after the plan", s.state(), empty)
+
+	out := s.mustBootstrap()
+	wantText(t, out, "point core-us.example.com at 192.0.2.1", "point quic-ap.example.com at 192.0.2.1", "its controller reaches eu-1, us-1, ap-1")
+	wantText(t, must(t, "check", s.file, "--kubeconfig", s.kubeconfig, "--repo", s.remote, "--skip-endpoints"), "0 problems")
+	wantEqual(t, "the CA in ap-1", s.secret("ap-1/barrage/ca", "ca.key"), contentOf(t, s.keys+"/pki/ca.key"))
+	wantEqual(t, "the merged file", s.show("main", "fleet/fleet.yaml")+"\n", contentOf(t, s.file))
+	wantText(t, s.secret("us-1/flux-system/registry", ".dockerconfigjson"), s.registry, "pull-token")
+	if _, err := pki.Load(s.keys+"/operator", nil); err != nil {
+		t.Errorf("the operator's certificate: %v", err)
+	}
+
+	history := gittest.Git(t, s.remote, "log", "--all", "--patch")
+	for _, secret := range []string{"PRIVATE KEY", "push-token", "pull-token", "token-of-", strings.TrimSpace(contentOf(t, s.keys+"/webhooks.secret"))} {
+		if strings.Contains(history+out, secret) {
+			t.Errorf("Git or the output has %q", secret)
+		}
+	}
+	if strings.Contains(s.secret("eu-1/barrage/controller-kubeconfig", "kubeconfig"), "admin-token") {
+		t.Error("the controller has the user's token")
+	}
+
+	forgetCredentials(t)
+	complete := s.state()
+	out, err = s.bootstrap("-o", "json")
+	var result bootstrapResult
+	if err != nil || json.Unmarshal([]byte(out), &result) != nil || len(result.Steps) > 0 || !result.Ready {
+		t.Errorf("the second run: %v: %s", err, out)
+	}
+	wantEqual(t, "state after the second run", s.state(), complete)
+}
+
+func TestBootstrapContinuesAfterEachInterruption(t *testing.T) {
+	s := newSite(t)
+	s.hook(`once="$GIT_DIR/refused-${ref##*/}"; [ -e "$once" ] || { touch "$once"; exit 1; }`)
+	pending := []string{
+		"us-1//namespaces/flux-system", "us-1/barrage/secrets/ca", "eu-1/barrage/secrets/controller-git", "eu-1/flux-system/deployments/source-controller",
+		"eu-1/flux-system/kustomizations/flux-system", "eu-1/barrage/secrets/controller-kubeconfig",
+	}
+	s.refuses = func(write string) bool {
+		refuses := slices.Contains(pending, write)
+		pending = slices.DeleteFunc(pending, func(other string) bool { return other == write })
+		return refuses
+	}
+
+	firstKey := ""
+	for run := range len(pending) + 2 {
+		if _, err := s.bootstrap("--yes"); err == nil {
+			t.Fatalf("run %d was not interrupted; left: %q", run, pending)
+		}
+		if run == 0 {
+			firstKey = contentOf(t, s.keys+"/pki/ca.key")
+		}
+	}
+	s.mustBootstrap()
+
+	wantEqual(t, "the CA", s.secret("eu-1/barrage/ca", "ca.key"), firstKey)
+	wantEqual(t, "commits", gittest.Git(t, s.remote, "rev-list", "--all", "--count"), "2")
+	for i, write := range s.writes {
+		if strings.Contains(write, "/secrets/") && !strings.HasSuffix(write, "/controller-token") && slices.Contains(s.writes[:i], write) {
+			t.Errorf("%s was written twice", write)
+		}
+	}
+}
+
+func TestBootstrapRefusesBeforeItChangesAnything(t *testing.T) {
+	s := newSite(t)
+	original := contentOf(t, s.file)
+	for _, c := range []struct{ old, text, want string }{
+		{"# storage_class: fast", "storage_class: fast", "there is no storage class fast"},
+		{"context: us-1", "context: eu-1", "lead to the same cluster"},
+		{good, bad, "does not have"},
+		{"pull: registry", "", "set flux.pull"},
+		{"  api: true", "  secrets: [hook]\n  api: true", "only you can provide: barrage/hook"},
+		{"# signers: fleet-signers", "branch: master", "git.source_branch"},
+		{"regions: [ap]", "regions: [pa]", "fleet.yaml:" + lineOf(original, "regions: [ap]") + ": waves[2]"},
+	} {
+		s.edit(c.old, c.text)
+		s.refusesToRun(nil, c.want)
+		gittest.Write(t, filepath.Dir(s.file), "fleet.yaml", original)
+	}
+
+	_, err := run(t, "bootstrap", s.file, "--keys", filepath.Join(s.work, "new/keys"))
+	wantError(t, err, "inside the Git work tree")
+	s.refusesToRun([]string{"--replace", "ca"}, "use git, registry")
+	_, err = run(t, "bootstrap", s.file, "--keys", s.keys, "--kubeconfig", s.kubeconfig, "--yes")
+	wantError(t, err, "local address", "--api-server us-1=")
+
+	t.Setenv("REGISTRY_TOKEN", "typo")
+	s.refusesToRun(nil, "denies access", "REGISTRY_TOKEN")
+	t.Setenv("GIT_TOKEN", "typo")
+	s.refusesToRun(nil, "authentication required", "check git.url")
+	forgetCredentials(t)
+	s.refusesToRun(nil, "set GIT_USER and GIT_TOKEN")
+}
+
+func lineOf(text, part string) string {
+	before, _, _ := strings.Cut(text, part)
+	return strconv.Itoa(strings.Count(before, "\n") + 1)
+}
+
+func TestBootstrapNeverInstallsOverFlux(t *testing.T) {
+	// This Flux is the very version that the fleet would install, and applies nothing.
+	s := newSite(t)
+	s.refuses = func(write string) bool { return strings.Contains(write, "/gitrepositories/") }
+	_, err := s.bootstrap("--yes")
+	wantError(t, err, "eu-1: apply the GitRepository")
+	s.change(func() {
+		delete(s.objects["eu-1//namespaces/flux-system"]["metadata"].(fields), "annotations")
+		s.refuses = func(string) bool { return false }
+	})
+	s.refusesToRun(nil, "eu-1", "Flux is already installed", "existing: true")
+
+	s.change(func() {
+		s.objects["eu-1/flux-system/kustomizations/flux-system"] = fields{"metadata": fields{"name": "flux-system"}, "spec": fields{"path": "./team"}}
+		for _, name := range []string{"source-controller", "kustomize-controller"} {
+			s.objects["eu-1/flux-system/deployments/"+name]["status"] = fields{"readyReplicas": 1}
+		}
+		s.writes = nil
+	})
+	s.refusesToRun(nil, "eu-1", "applies ./team")
+
+	gittest.Git(t, s.remote, "branch", "-D", "rendered")
+	s.edit("context: eu-1\n", "context: eu-1\n        flux: {existing: true}\n")
+	wantText(t, s.mustBootstrap(), "eu-1: point the existing Flux")
+	inEurope := slices.DeleteFunc(s.writes, func(write string) bool {
+		return !strings.HasPrefix(write, "eu-1/") || strings.Contains(write, "/secrets/")
+	})
+	wantEqual(t, "objects in eu-1", strings.Join(inEurope, " "), "eu-1/flux-system/gitrepositories/barrage eu-1/flux-system/kustomizations/barrage")
+}
+
+func TestBootstrapOnCompanyGitServer(t *testing.T) {
+	s := newSite(t, withoutGates...)
+	gittest.Write(t, s.work, "clusters/production/team.yaml", "a: b\n")
+	gittest.Push(t, s.work, "another team")
+	s.hook(`[ -z "$REMOTE_USER" ] && continue
+[ $ref = refs/heads/main ] && { echo main is protected; exit 1; }
+[ "$(git log -1 --format='%ae %ce' $new)" = "fleet@example.com fleet@example.com" ] || { echo unknown committer; exit 1; }`)
+
+	_, err := s.bootstrap("--yes")
+	wantError(t, err, "unknown committer", "git.author")
+
+	s.edit("# author:", "author:")
+	for range 2 {
+		_, err = s.bootstrap("--yes")
+		wantError(t, err, "main is protected", "merge the branch barrage-bootstrap")
+	}
+	wantEqual(t, "writes before the merge", len(s.writes), 0)
+
+	gittest.Git(t, s.work, "pull", "--quiet", "--squash", "origin", "barrage-bootstrap")
+	gittest.Push(t, s.work, "the fleet (#1)")
+	s.mustBootstrap()
+	wantEqual(t, "the team's file", s.show("main", "clusters/production/team.yaml"), "a: b")
+
+	// The controller rolls out an unsigned squash merge, under the address that the server knows.
+	s.edit(good, next)
+	s.merge()
+	await.True(t, "the end of the rollout", func() bool {
+		return strings.Contains(gittest.Git(t, s.remote, "log", "-1", "--format=%s", "rendered"), "runs everywhere")
+	})
+	wantText(t, s.show("rendered", "clusters/ap/ap-1/edge/objects.yaml"), next)
+}
+
+func TestBootstrapWithSignersRefusesUnsignedMerge(t *testing.T) {
+	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
+	s.mustBootstrap()
+	allowed := gittest.Write(t, t.TempDir(), "allowed", "* "+s.secret("us-1/flux-system/fleet-signers", "fleet.sshpub"))
+	gittest.Git(t, s.remote, "-c", "gpg.ssh.allowedSignersFile="+allowed, "verify-commit", "rendered", "main")
+
+	s.edit(good, next)
+	s.merge()
+	out := &strings.Builder{}
+	await.True(t, "the controller's refusal", func() bool {
+		_ = Command().Run(t.Context(), []string{"status", s.file, "--kubeconfig", s.kubeconfig, "--skip-endpoints"}, out, out) // only its output counts
+		return strings.Contains(out.String(), "unsigned changes")
+	})
+	wantText(t, s.show("rendered", "clusters/eu/eu-1/edge/objects.yaml"), good)
+}
+
+func TestBootstrapWaitsForControllersOwnView(t *testing.T) {
+	s := newSite(t)
+	wrong := []string{"--api-server", "us-1=" + s.api + "/ap-1", "--yes", "--timeout", "1s"}
+	await.True(t, "an error about us-1", func() bool {
+		_, err := s.bootstrap(wrong...)
+		if err == nil {
+			t.Fatal("the command has succeeded")
+		}
+		return strings.Contains(err.Error(), "us-1") && strings.Contains(err.Error(), "rejected the credentials")
+	})
+
+	wantText(t, s.mustBootstrap(), "give the controller access to us-1 at")
+}
+
+func TestBootstrapKeepsKeysAndSecrets(t *testing.T) {
+	s := newSite(t)
+	s.mustBootstrap()
+	caKey := contentOf(t, s.keys+"/pki/ca.key")
+
+	if err := os.RemoveAll(s.keys); err != nil {
+		t.Fatal(err)
+	}
+	s.refusesToRun(nil, "canary.pem, pki/ca.crt, pki/ca.key", "backup", "--recover-keys")
+
+	gittest.Write(t, s.keys, "pki/ca.key", "another key")
+	s.refusesToRun([]string{"--recover-keys"}, "pki/ca.key differs from the Secret ca in ap-1")
+
+	if err := os.RemoveAll(s.keys); err != nil {
+		t.Fatal(err)
+	}
+	s.change(func() {
+		delete(s.objects, "us-1/barrage/secrets/edge-public-tls")
+		s.writes = nil
+	})
+	s.mustBootstrap("--recover-keys")
+	wantEqual(t, "the recovered CA", contentOf(t, s.keys+"/pki/ca.key"), caKey)
+	wantEqual(t, "writes", strings.Join(s.writes, " "), "us-1/barrage/secrets/edge-public-tls")
+
+	s.edit("max: 20", "max: 21")
+	s.refusesToRun(nil, "differs from your file", "merge")
+}
+
+func TestBootstrapReplacesCredentialsOnlyOnRequest(t *testing.T) {
+	s := newSite(t)
+	s.mustBootstrap()
+	s.stopController()
+	s.change(func() { s.tokens = map[string]bool{"new-push": true, "new-pull": false} })
+	t.Setenv("GIT_TOKEN", "new-pull")
+	t.Setenv("REGISTRY_TOKEN", "new-pull")
+
+	s.refusesToRun(nil, "expired", "--replace git")
+	s.refusesToRun([]string{"--replace", "git"}, "refuses the push")
+	t.Setenv("GIT_TOKEN", "new-push")
+	s.refusesToRun([]string{"--replace", "git"}, "expired", "--replace registry")
+
+	s.mustBootstrap("--replace", "git,registry")
+	wantEqual(t, "the controller's token", s.secret("eu-1/barrage/controller-git", "password"), "new-push")
+	wantEqual(t, "Flux's token", s.secret("ap-1/flux-system/fleet-git", "password"), "new-push")
+	wantText(t, s.secret("us-1/barrage/registry", ".dockerconfigjson"), "new-pull")
+
+	// Once Flux has a read-only token, it never gets one that may push.
+	t.Setenv("GIT_READ_TOKEN", "new-pull")
+	s.mustBootstrap("--replace", "git")
+	t.Setenv("GIT_READ_TOKEN", "")
+	wantText(t, s.mustBootstrap("--replace", "git"), "no steps", "Flux keeps its own")
+	wantEqual(t, "Flux's token", s.secret("ap-1/flux-system/fleet-git", "password"), "new-pull")
+}
+
+func TestBootstrapPublicCertificate(t *testing.T) {
+	s := newSite(t)
+	s.mustBootstrap()
+	pair, err := tls.X509KeyPair([]byte(s.secret("us-1/barrage/edge-public-tls", "tls.crt")), []byte(s.secret("us-1/barrage/edge-public-tls", "tls.key")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantText(t, pair.Leaf.Subject.CommonName, "test-certificate")
+	wantText(t, strings.Join(pair.Leaf.DNSNames, " "), "quic-us.example.com us.example.com")
+
+	ca, err := pki.NewCA("trusted", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	putCertificate := func(host string) string {
+		issued, err := ca.Issue(pki.Public, "site", []string{host}, time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		gittest.Write(t, s.keys, "public/tls.key", string(issued.Key))
+		gittest.Write(t, s.keys, "public/tls.crt", string(issued.Cert))
+		return string(issued.Cert)
+	}
+	putCertificate("us.example.com")
+	s.refusesToRun([]string{"--replace", "certificate"}, "not valid for quic-us.example.com")
+
+	own := putCertificate("*.example.com")
+	wantText(t, s.mustBootstrap(), "no steps", "--replace certificate")
+	s.mustBootstrap("--replace", "certificate")
+	wantEqual(t, "the certificate", s.secret("ap-1/barrage/edge-public-tls", "tls.crt"), own)
+}
+
+func TestBootstrapWithCertManagerAndIdentityProvider(t *testing.T) {
+	s := newSite(t, "# public_issuer:", "public_issuer:")
+	text := contentOf(t, s.file)
+	s.edit(text[strings.Index(text, "  keys:  "):strings.Index(text, "\nfederation:")], "  jwks: https://id.example.com/keys\n")
+	for _, cluster := range siteClusters {
+		s.objects[cluster+"//clusterissuers/letsencrypt"] = fields{"status": fields{"conditions": []any{fields{"type": "Ready", "status": "True"}}}}
+	}
+
+	plan, err := s.bootstrap("--dry-run")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, unwanted := range []string{"tokens.pem", "edge.keys", "edge-public-tls", "controller-ca,", "TEST"} {
+		if strings.Contains(plan, unwanted) {
+			t.Errorf("the plan has %q", unwanted)
+		}
+	}
+}
+
+func TestBootstrapAddsRegionAndMovesController(t *testing.T) {
+	s := newSite(t, withoutGates...)
+	s.withCore()
+	s.mustBootstrap()
+	forgetCredentials(t)
+
+	s.edit("\nwaves:", "  - {name: sa, endpoints: ['wss://sa.example.com/v1/ws'], clusters: [{name: sa-1, domain: sa.test, learners: 1}]}\nwaves:", "{regions: [ap]", "{regions: [ap, sa]")
+	s.merge()
+	wantText(t, s.mustBootstrap(), "point sa.example.com at", "reaches eu-1, us-1, ap-1, sa-1")
+	wantEqual(t, "the CA in sa-1", s.secret("sa-1/barrage/ca", "ca.key"), s.secret("eu-1/barrage/ca", "ca.key"))
+	wantText(t, s.show("rendered", "clusters/sa/sa-1/edge/objects.yaml"), good)
+
+	s.edit("\n  cluster: eu-1", "\n  cluster: us-1")
+	s.merge()
+	wantText(t, s.mustBootstrap(), "the controller leaves eu-1", "us-1: give the controller access to eu-1")
+	wantText(t, s.show("rendered", "clusters/us/us-1/controller/objects.yaml"), "--cluster=us-1")
+}
+
+// The fleet has one branch, signed commits, and the key folder and Secrets of the earlier guide.
+func TestBootstrapAdoptsFleetWithOneBranch(t *testing.T) {
+	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
+	s.mustBootstrap()
+	s.stopController()
+
+	text, _, _ := strings.Cut(contentOf(t, s.file), "\ncontroller:")
+	text = strings.NewReplacer("  source_branch: main\n", "", "  branch: rendered\n", "").Replace(text)
+	gittest.Git(t, s.remote, "branch", "-D", "rendered")
+	gittest.Git(t, s.work, "pull", "--quiet", "origin", "main")
+	s.file = gittest.Write(t, s.work, "fleet/fleet.yaml", text)
+	must(t, "render", s.file, "--out", s.work)
+	signed := gittest.SignedBy(s.keys + "/signer")
+	gittest.Push(t, s.work, "one branch", signed...)
+
+	var earlierSecrets []string
+	s.change(func() {
+		maps.DeleteFunc(s.objects, func(key string, _ fields) bool {
+			return strings.Contains(key, "controller") && strings.Contains(key, "/barrage/")
+		})
+		earlierSecrets = slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !strings.Contains(key, "/secrets/") })
+		s.writes = nil
+	})
+	s.refusesToRun(nil, "one branch", "barrage fleet migrate")
+
+	must(t, "migrate", s.file, "--repo", s.remote, "--sign", s.keys+"/signer", "--signers", s.keys+"/signer.pub")
+	gittest.Git(t, s.work, "pull", "--quiet", "origin", "main")
+	branches := gittest.Git(t, s.remote, "for-each-ref")
+	_, err := s.bootstrap("--yes")
+	wantError(t, err, "merge it into main")
+	wantEqual(t, "branches before the merge", gittest.Git(t, s.remote, "for-each-ref"), branches)
+
+	gittest.Push(t, s.work, "add the controller", signed...)
+	s.mustBootstrap()
+	for _, write := range s.writes {
+		if slices.Contains(earlierSecrets, write) || !strings.Contains(write, "/secrets/controller-") {
+			t.Errorf("%s was written", write)
+		}
+	}
+}

@@ -1,0 +1,260 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/barrage-im/barrage/fleet/gitops/check"
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/fleet/secrets"
+)
+
+const (
+	// fluxManager is the field manager of Flux. It applies the same objects later, and can remove only its own fields.
+	fluxManager = "kustomize-controller"
+	ownManager  = "barrage-bootstrap"
+	// installAnnotation marks Flux's namespace before the installation, so that an unfinished one is recognised.
+	installAnnotation = "barrage.im/installs-flux"
+)
+
+var (
+	namespaces   = corev1.SchemeGroupVersion.WithResource("namespaces")
+	pods         = corev1.SchemeGroupVersion.WithResource("pods")
+	repositories = schema.GroupVersionResource{Group: "source.toolkit.fluxcd.io", Version: "v1", Resource: "gitrepositories"}
+)
+
+// A cluster is one Kubernetes cluster, as the user reaches it.
+type cluster struct {
+	*spec.Cluster
+	region    *spec.Region
+	namespace string // the fleet's
+	observed  *observe.Cluster
+	client    dynamic.Interface
+	started   bool // its Flux has been pointed at the repository
+}
+
+type clusters []*cluster
+
+// openClusters connects to all clusters, and runs the checks of barrage fleet check.
+func openClusters(ctx context.Context, o Options, file *fleetFile, p *Plan) (all clusters, err error) {
+	f := file.fleet
+	open := func(name string) (*observe.Cluster, error) { return controller.OpenCluster(f, o.Kubeconfig, name) }
+
+	var problems []error
+	idleFlux := map[string]bool{}
+	for _, finding := range check.Clusters(ctx, f, file.rendered, check.Options{Open: open, SkipEndpoints: true}) {
+		switch {
+		case finding.Check == "secrets", finding.Check == "addresses":
+			// Bootstrap creates the first, and waits for the second.
+		case finding.Blocks:
+			problems = append(problems, fmt.Errorf("%s: %s; %s", finding.Cluster, finding.Message, finding.Remedy))
+		case finding.Check == "flux" && finding.Result == check.Warning:
+			idleFlux[finding.Cluster] = true
+		case finding.Result != check.OK:
+			p.notef("%s: %s; %s", finding.Cluster, finding.Message, finding.Remedy)
+		}
+	}
+	if len(problems) > 0 {
+		return nil, fmt.Errorf("nothing was changed, because the clusters cannot run the fleet:\n%w", errors.Join(problems...))
+	}
+
+	for _, described := range f.Clusters() {
+		c := &cluster{Cluster: described, namespace: f.Namespace}
+		c.region, _ = f.Cluster(c.Name)
+		if c.observed, err = open(c.Name); err == nil {
+			err = c.read(ctx, f.Name, idleFlux[c.Name])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", c.Name, err)
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// read finds out whether the fleet has started. hasIdleFlux is true if Flux is installed, but applies nothing.
+func (c *cluster) read(ctx context.Context, fleet string, hasIdleFlux bool) (err error) {
+	if c.client, err = dynamic.NewForConfig(c.observed.Config()); err != nil {
+		return err
+	}
+
+	applied, err := c.observed.Applied(ctx)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return err
+	}
+	c.started = slices.ContainsFunc(applied, func(k unstructured.Unstructured) bool { return k.GetName() == c.Flux.Source() })
+	if !hasIdleFlux {
+		return nil
+	}
+
+	namespace, err := c.client.Resource(namespaces).Get(ctx, c.Flux.Namespace, metav1.GetOptions{})
+	if err == nil && namespace.GetAnnotations()[installAnnotation] != fleet {
+		return errors.New("nothing was changed, because Flux is already installed there; set flux: {existing: true} for this cluster")
+	}
+	return err
+}
+
+func (all clusters) anyStarted() bool {
+	return slices.ContainsFunc(all, func(c *cluster) bool { return c.started })
+}
+
+// named returns a cluster of the fleet file.
+func (all clusters) named(name string) *cluster {
+	return all[slices.IndexFunc(all, func(c *cluster) bool { return c.Name == name })]
+}
+
+func (c *cluster) folder() string { return render.Dir(c.region.Name, c.Name) }
+
+// secret returns nil if there is no such Secret.
+func (c *cluster) secret(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
+	s, err := secrets.In(c.client, namespace).Get(ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", c.Name, err)
+	}
+	return s, nil
+}
+
+// data returns the entries of a Secret; nil if there is none.
+func (c *cluster) data(ctx context.Context, namespace, name string) (entries, error) {
+	s, err := c.secret(ctx, namespace, name)
+	if s == nil {
+		return nil, err
+	}
+	return s.Data, nil
+}
+
+// The namespaces that Secrets can be in.
+func inFleet(c *cluster) string { return c.namespace }
+func inFlux(c *cluster) string  { return c.Flux.Namespace }
+
+// find returns the entries of a Secret in the first cluster that has it; nil if none does, or if it has no name.
+func (all clusters) find(ctx context.Context, namespace func(*cluster) string, name string) (entries, error) {
+	if name == "" {
+		return nil, nil //nolint:nilnil // there is no such Secret
+	}
+	for _, c := range all {
+		if data, err := c.data(ctx, namespace(c), name); data != nil || err != nil {
+			return data, err
+		}
+	}
+	return nil, nil //nolint:nilnil // there is no such Secret
+}
+
+// apply applies an object. Without force, it fails rather than change another manager's fields.
+func (c *cluster) apply(ctx context.Context, o *unstructured.Unstructured, manager string) error {
+	resource, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind()) // it is right for all kinds of Flux
+	if _, err := c.client.Resource(resource).Namespace(o.GetNamespace()).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: manager}); err != nil {
+		return fmt.Errorf("%s: apply the %s %s: %w", c.Name, o.GetKind(), o.GetName(), err)
+	}
+	return nil
+}
+
+func newNamespace(name string) *unstructured.Unstructured {
+	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Namespace", "metadata": map[string]any{"name": name}}}
+}
+
+func (c *cluster) ensureNamespace(ctx context.Context, name string) error {
+	_, err := c.client.Resource(namespaces).Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return c.apply(ctx, newNamespace(name), ownManager)
+	}
+	return err
+}
+
+// planFlux adds the step that starts the fleet in the cluster. files have the cluster's folder.
+func (c *cluster) planFlux(ctx context.Context, p *Plan, files render.Files) error {
+	if c.started {
+		return nil
+	}
+
+	source, err := c.client.Resource(repositories).Namespace(c.Flux.Namespace).Get(ctx, c.Flux.Source(), metav1.GetOptions{})
+	if err == nil && observe.Text(source, "spec", "url") != p.Fleet.Git.URL {
+		return fmt.Errorf("%s: the GitRepository %s in %s reads another repository; choose another flux.namespace", c.Name, c.Flux.Source(), c.Flux.Namespace)
+	}
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("%s: %w", c.Name, err)
+	}
+
+	text := "install Flux, and point it at " + c.folder()
+	if c.Flux.Existing {
+		text = "point the existing Flux at " + c.folder()
+	}
+	p.stepf(func(ctx context.Context) error { return c.startFlux(ctx, p, files) }, "%s: %s", c.Name, text)
+	return nil
+}
+
+func (c *cluster) startFlux(ctx context.Context, p *Plan, files render.Files) error {
+	objects, err := render.Build(files, c.folder()+"/flux-system")
+	if err != nil {
+		return err
+	}
+
+	if !c.Flux.Existing {
+		namespace := newNamespace(c.Flux.Namespace)
+		namespace.SetAnnotations(map[string]string{installAnnotation: p.Fleet.Name})
+		if err := c.apply(ctx, namespace, ownManager); err != nil {
+			return err
+		}
+	}
+
+	// The root Kustomization comes last, because later runs take it as the sign that this step is complete.
+	root := slices.IndexFunc(objects, func(o map[string]any) bool { return o["kind"] == "Kustomization" })
+	if root < 0 {
+		return fmt.Errorf("%s/flux-system has no Kustomization; restore it from Git's history", c.folder())
+	}
+	for _, fields := range slices.Concat(objects[:root], objects[root+1:], objects[root:root+1]) {
+		o := &unstructured.Unstructured{Object: fields}
+
+		// The API server needs a moment to serve the kinds that have just been defined.
+		err := p.wait.until(ctx, func(ctx context.Context) (string, error) {
+			err := c.apply(ctx, o, fluxManager)
+			if apierrors.IsNotFound(err) && strings.Contains(o.GetAPIVersion(), "fluxcd.io") {
+				return c.Name + " does not serve the kind " + o.GetKind() + " yet", nil
+			}
+			return "", err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// annotateWithTime changes an annotation, which makes an object's controller look at it again.
+func annotateWithTime(ctx context.Context, resource dynamic.ResourceInterface, name, annotation string) {
+	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, annotation, time.Now().Format(time.RFC3339Nano))
+	_, _ = resource.Patch(ctx, name, types.MergePatchType, []byte(patch), metav1.PatchOptions{FieldManager: ownManager}) // this only saves time
+}
+
+// refetch makes Flux try its repository at once. After failures, it would wait for minutes.
+func (c *cluster) refetch(ctx context.Context) {
+	annotateWithTime(ctx, c.client.Resource(repositories).Namespace(c.Flux.Namespace), c.Flux.Source(), "reconcile.fluxcd.io/requestedAt")
+}
+
+// remountController makes the kubelet update the controller's Secrets at once, instead of within two minutes.
+func (c *cluster) remountController(ctx context.Context) {
+	resource := c.client.Resource(pods).Namespace(c.namespace)
+	running, err := resource.List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=controller"})
+	if err != nil {
+		return // this only saves time
+	}
+	for _, pod := range running.Items {
+		annotateWithTime(ctx, resource, pod.GetName(), "barrage.im/secrets-changed")
+	}
+}

@@ -1,0 +1,96 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/barrage-im/barrage/fleet/gitops/access"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/protocol/ops"
+)
+
+// A grant gives the controller its access to the clusters.
+type grant struct {
+	servers map[string]string // Options.APIServers
+	home    *cluster
+	config  *access.Kubeconfig
+	missing clusters // those whose token or address the controller lacks
+}
+
+func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *grant, err error) {
+	g = &grant{servers: o.APIServers, home: all.named(f.Controller.Cluster)}
+	for name := range o.APIServers {
+		if _, c := f.Cluster(name); c == nil || name == g.home.Name {
+			return nil, ops.Usagef("--api-server %s: name a cluster of the fleet, other than that of the controller", name)
+		}
+	}
+
+	if g.config, err = access.Load(ctx, g.home.observed.Config(), f.Namespace, g.home.Context); err != nil {
+		return nil, fmt.Errorf("%s: %w", g.home.Name, err)
+	}
+
+	for _, c := range all {
+		if c == g.home {
+			continue
+		}
+
+		server, err := g.config.Server(ctx, c.observed.Config(), c.Context)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", c.Name, err)
+		}
+		if server != "" && server == cmp.Or(g.servers[c.Name], server) {
+			continue
+		}
+
+		if why := access.OnlyFromHere(c.observed.Config()); why != "" && g.servers[c.Name] == "" {
+			return nil, fmt.Errorf("the controller cannot reach %s as you do, because %s; give the address for pods with --api-server %[1]s=https://HOST:PORT", c.Name, why)
+		}
+		g.missing = append(g.missing, c)
+	}
+	return g, nil
+}
+
+func (g *grant) plan(p *Plan) {
+	if len(g.missing) == 0 && g.config.IsSaved() {
+		return
+	}
+
+	var targets []string
+	for _, c := range g.missing {
+		targets = append(targets, c.Name+" at "+cmp.Or(g.servers[c.Name], c.observed.Config().Host))
+	}
+	p.stepf(func(ctx context.Context) error { return g.apply(ctx, p.wait) }, "%s: give the controller access to %s", g.home.Name, cmp.Or(list(targets), "its cluster"))
+}
+
+func (g *grant) apply(ctx context.Context, w *waiter) error {
+	for _, c := range g.missing {
+		// Flux creates the account and its roles, so a failure may pass.
+		err := w.until(ctx, func(ctx context.Context) (string, error) {
+			err := g.config.Add(ctx, c.observed.Config(), c.Context)
+			switch {
+			case errors.Is(err, access.ErrNoAccount):
+				return cmp.Or(w.Unready(ctx, w.fleet), c.Name+": Flux has not created the controller's account"), nil
+			case err != nil:
+				return c.Name + ": " + err.Error(), nil
+			}
+			return "", nil
+		})
+		if err != nil {
+			return err
+		}
+		if server := g.servers[c.Name]; server != "" {
+			g.config.SetServer(c.Context, server)
+		}
+	}
+
+	if err := g.home.ensureNamespace(ctx, g.home.namespace); err != nil {
+		return fmt.Errorf("%s: %w", g.home.Name, err)
+	}
+	if err := g.config.Save(ctx); err != nil {
+		return fmt.Errorf("%s: %w", g.home.Name, err)
+	}
+	g.home.remountController(ctx)
+	return nil
+}

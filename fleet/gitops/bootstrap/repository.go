@@ -1,0 +1,239 @@
+package bootstrap
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/barrage-im/barrage/fleet/gitops/change"
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
+	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// proposalBranch gets the fleet file if the source branch is protected.
+const proposalBranch = "barrage-bootstrap"
+
+// A repository is the fleet's, as the controller reaches it: with its credentials.
+type repository struct {
+	git    spec.Git
+	clone  *gitrepo.Clone
+	remedy string // for rejected credentials
+
+	sourceHead, head string       // of git.source_branch and git.branch; empty: there is no such branch
+	files            render.Files // the manifests on git.branch
+}
+
+func openRepository(ctx context.Context, l *logins, f *spec.Fleet, keys *keyFolder) (r *repository, err error) {
+	if err := l.readGit(ctx, f); err != nil {
+		return nil, err
+	}
+
+	signer := ""
+	if f.Git.Signers != "" {
+		signer = keys.path(signerKey)
+	}
+	r = &repository{git: f.Git, remedy: l.gitRemedy()}
+	if r.clone, err = openClone(l.Options, f, "push", l.push, signer); err != nil {
+		return nil, err
+	}
+	if r.sourceHead, err = r.fetch(ctx, f.Git.SourceBranch); err != nil {
+		return nil, err
+	}
+	if r.head, r.files, err = r.fetchManifests(ctx, f.Git.Branch); err != nil {
+		return nil, err
+	}
+
+	// This push changes nothing, but the server checks the right to push.
+	if r.head != "" {
+		if err := r.clone.Push(ctx, r.head, f.Git.Branch); err != nil && !errors.Is(err, gitrepo.ErrConflict) {
+			return nil, fmt.Errorf("%w; %s", err, r.remedy)
+		}
+	}
+
+	if l.read != nil {
+		reader, err := openClone(l.Options, f, "read", l.read, "")
+		if err == nil {
+			_, err = reader.Fetch(ctx, f.Git.Branch)
+		}
+		if err != nil && !errors.Is(err, gitrepo.ErrNoBranch) {
+			return nil, fmt.Errorf("%w; check GIT_READ_TOKEN", err)
+		}
+	}
+	return r, nil
+}
+
+// openClone opens an empty clone in a subfolder of the scratch directory. Without credentials, git uses its own.
+func openClone(o Options, f *spec.Fleet, name string, credentials entries, signer string) (*gitrepo.Clone, error) {
+	options := gitrepo.Options{URL: cmp.Or(o.Repo, f.Git.URL), Dir: filepath.Join(o.Scratch, name), Sign: signer}
+	if credentials != nil {
+		options.Credentials = options.Dir + "-credentials"
+		if err := writeFolder(options.Credentials, credentials); err != nil {
+			return nil, err
+		}
+	}
+	return gitrepo.Open(options)
+}
+
+// fetch returns the newest commit of a branch; empty if there is no such branch.
+func (r *repository) fetch(ctx context.Context, branch string) (string, error) {
+	head, err := r.clone.Fetch(ctx, branch)
+	if err != nil && !errors.Is(err, gitrepo.ErrNoBranch) {
+		return "", fmt.Errorf("%w; %s", err, r.remedy)
+	}
+	return head, nil
+}
+
+func (r *repository) fetchManifests(ctx context.Context, branch string) (head string, files render.Files, err error) {
+	if head, err = r.fetch(ctx, branch); head == "" {
+		return "", nil, err
+	}
+	files, err = r.clone.Files(head, "clusters")
+	return head, files, err
+}
+
+// isNew reports whether the fleet has no manifests yet.
+func (r *repository) isNew() bool { return len(change.FoldersOf(r.files)) == 0 }
+
+// manifests returns files with a cluster's folder. Those in the repository win, because another release may have rendered them.
+func (r *repository) manifests(c *cluster, file *fleetFile) render.Files {
+	if r.files[c.folder()+"/barrage.yaml"] != nil {
+		return r.files
+	}
+	return file.rendered
+}
+
+// fleetFileAt returns the fleet file of a commit; nil if there is none.
+func (r *repository) fleetFileAt(commit string) ([]byte, error) {
+	if commit == "" {
+		return nil, nil
+	}
+	text, err := r.clone.File(commit, rollout.FleetFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return text, err
+}
+
+// plan adds the steps that push the branches. It returns false if nothing more can be done before a merge.
+func (r *repository) plan(ctx context.Context, p *Plan, file *fleetFile, hasStarted bool) (mayContinue bool, err error) {
+	merged, err := r.fleetFileAt(r.sourceHead)
+	if err != nil {
+		return false, err
+	}
+	isMerged := controller.SameValues(merged, file.text)
+	source := r.git.SourceBranch
+
+	// Changes to a running fleet go through the users' own review.
+	if !r.isNew() {
+		switch {
+		case isMerged:
+			return true, nil
+		case !bytes.Equal(merged, file.original) && !controller.SameValues(merged, file.original):
+			remedy := "merge your change there, or use that file (git pull)"
+			if !hasStarted {
+				remedy += ". If the fleet has never run, delete the branch " + r.git.Branch + " to start again"
+			}
+			return false, fmt.Errorf("the fleet has been set up, and %s on the branch %s differs from your file; %s", rollout.FleetFile, source, remedy)
+		}
+		p.stepf(func(context.Context) error {
+			return fmt.Errorf("the fleet file has new keys; merge it into %s, and run the same command again", source)
+		}, "stop, so that you can merge that into %s", source)
+		return false, nil
+	}
+
+	switch {
+	case r.head != "":
+		return false, fmt.Errorf("the branch %s exists, but has no fleet; set git.branch to a new name, and git.source_branch to %s", r.git.Branch, source)
+	case isMerged:
+	case merged == nil:
+		p.stepf(func(ctx context.Context) error { return r.pushSource(ctx, file) }, "push %s to the branch %s", rollout.FleetFile, source)
+	default:
+		if err := r.checkUnused(ctx, merged, file.fleet); err != nil {
+			return false, err
+		}
+		p.stepf(func(ctx context.Context) error { return r.pushSource(ctx, file) }, "replace %s on the branch %s with your file", rollout.FleetFile, source)
+	}
+
+	p.stepf(func(ctx context.Context) error { return r.pushManifests(ctx, file) }, "push the manifests to the new branch %s", r.git.Branch)
+	return true, nil
+}
+
+// checkUnused returns an error if the source branch's fleet file must not be replaced.
+func (r *repository) checkUnused(ctx context.Context, merged []byte, f *spec.Fleet) error {
+	other, err := spec.Decode(rollout.FleetFile, merged)
+	if err != nil || other.Name != f.Name {
+		return fmt.Errorf("%s on the branch %s does not describe the fleet %s; use another repository, or another git.source_branch", rollout.FleetFile, r.git.SourceBranch, f.Name)
+	}
+
+	_, files, err := r.fetchManifests(ctx, other.Git.Branch)
+	switch {
+	case err != nil || len(change.FoldersOf(files)) == 0:
+		return err
+	case other.Git.SourceBranch == "":
+		return errOneBranch
+	}
+	return fmt.Errorf("the fleet has been set up with the branch %s; correct git.branch", other.Git.Branch)
+}
+
+func (r *repository) push(ctx context.Context, draft *gitrepo.Draft, message, branch string) (commit string, err error) {
+	draft.Author = gitrepo.Author(r.git.Author)
+	if commit, err = draft.Commit(ctx, message+"\n"); err != nil {
+		return "", err
+	}
+
+	err = r.clone.Push(ctx, commit, branch)
+	switch {
+	case errors.Is(err, gitrepo.ErrRefused):
+		return "", fmt.Errorf("%w; the token must be allowed to push there, and your server may need git.author or git.signers", err)
+	case err != nil:
+		return "", fmt.Errorf("push to %s: %w; run the same command again", branch, err)
+	}
+	return commit, nil
+}
+
+// pushSource commits the fleet file. If the branch is protected, it proposes the commit, and returns an error that says so.
+func (r *repository) pushSource(ctx context.Context, file *fleetFile) error {
+	message := "fleet: describe the fleet " + file.fleet.Name
+	draft := r.clone.Draft(r.sourceHead)
+	draft.Write(rollout.FleetFile, file.text)
+	commit, err := r.push(ctx, draft, message, r.git.SourceBranch)
+	if err == nil {
+		r.sourceHead = commit
+	}
+	if !errors.Is(err, gitrepo.ErrRefused) || r.sourceHead == "" {
+		return err
+	}
+
+	proposed, err := r.fetch(ctx, proposalBranch)
+	if err != nil {
+		return err
+	}
+	draft = r.clone.Draft(cmp.Or(proposed, r.sourceHead))
+	draft.Write(rollout.FleetFile, file.text)
+	if !draft.Unchanged() {
+		if _, err := r.push(ctx, draft, message, proposalBranch); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("the branch %s is protected; merge the branch %s into it, and run the same command again", r.git.SourceBranch, proposalBranch)
+}
+
+// pushManifests creates the clusters' branch. It gets a history of its own, so that Flux never sees the source's other files.
+func (r *repository) pushManifests(ctx context.Context, file *fleetFile) error {
+	draft := r.clone.Draft("")
+	draft.Copy(rollout.FleetFile, r.sourceHead)
+	draft.Copy("secrets", r.sourceHead)
+	for name, content := range file.rendered {
+		draft.Write(name, content)
+	}
+
+	_, err := r.push(ctx, draft, "fleet: start the fleet "+file.fleet.Name+"\n\nRendered from "+r.sourceHead, r.git.Branch)
+	return err
+}
