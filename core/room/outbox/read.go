@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/core/room/keyspace"
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -201,6 +204,17 @@ func (e *eventReader) closeBatch() {
 	e.batchBytes = 0
 }
 
+// wantsEventsOf reports whether a webhook gets the events of a room. Those of a rollout's canary go only to a webhook
+// with a pattern that names canaries. The shard stores them all the same, so this rule needs no level.
+func wantsEventsOf(w *rpc.Webhook, room string) bool {
+	if !experience.IsCanaryRoom(room) {
+		return w.WantsRoom(room)
+	}
+	return slices.ContainsFunc(w.GetRooms(), func(pattern string) bool {
+		return strings.Contains(pattern, "canary") && protocol.MatchPattern(pattern, room)
+	})
+}
+
 // read collects the wanted events of one record in e.found. Unwanted events advance e.index too, so that an event has
 // the same id for every webhook.
 func (e *eventReader) read(rec *record) *protocol.Error {
@@ -218,7 +232,7 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 	}
 
 	about, known := AboutRoom(rec.room)
-	if known && !e.hook.WantsRoom(about) {
+	if known && !wantsEventsOf(e.hook.Webhook, about) {
 		return nil
 	}
 
@@ -315,7 +329,7 @@ func (e *eventReader) message(rec *record, about string, m *wire.Message, encode
 		if event.Room == "" {
 			event.Room = heldRoom(m)
 		}
-		if m.Kind != protocol.KindHeld || !e.hook.WantsRoom(event.Room) {
+		if m.Kind != protocol.KindHeld || !wantsEventsOf(e.hook.Webhook, event.Room) {
 			return
 		}
 		event.Type = rpc.EventMessageHeld
