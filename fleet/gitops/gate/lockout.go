@@ -39,7 +39,7 @@ func (a *audience) check(h *history, ready time.Duration, share float64) (harms 
 	// Users need a moment to reconnect. After that, a later loss of users may be the end of a show.
 	if !a.returned {
 		harms, doubt = a.checkReplaced(h, ready, share)
-		a.returned = len(harms) == 0 && (ready >= returnPeriod || doubt == "" && ready >= experience.Window)
+		a.returned = len(harms) == 0 && a.lockedOut.lasted == 0 && (ready >= returnPeriod || doubt == "" && ready >= experience.Window)
 	}
 
 	text, refusalsRose := a.checkArrivals(h.last(min(ready, arrivalsLength)), share)

@@ -38,11 +38,13 @@ func readSample(text []byte, now time.Time) (gate.Sample, error) {
 
 	disconnected := page["barrage_edge_core_connected"] != nil && page.sum("barrage_edge_core_connected") == 0
 	sample := gate.Sample{
-		CutOff:      disconnected || page.sum("barrage_edge_core_useless") > 0,
-		Connections: page.sum("barrage_edge_connections"),
-		Counts:      page.counts(),
-		Service:     page.service(),
+		CutOff:  disconnected || page.sum("barrage_edge_core_useless") > 0,
+		Counts:  page.counts(),
+		Service: page.service(),
 	}
+
+	// The gauge includes connections that are about to be refused, of which a lockout has many.
+	sample.Connections = min(page.sum("barrage_edge_connections"), float64(sample.Counts.Connects))
 	sample.Publishes = gate.Messages{
 		Accepted: page.sum("barrage_edge_published_total"),
 		Failed:   float64(sample.Counts.Failed),

@@ -73,6 +73,11 @@ func TestEdgeMetricsAreRead(t *testing.T) {
 		t.Errorf("got  %+v and the error %v\nwant %+v", got, err, want)
 	}
 
+	lockedOut := strings.Replace(releasedPage, "connects_total 20", "connects_total 0", 1)
+	if got, _ := readSample([]byte(lockedOut), time.Now()); got.Connections != 0 {
+		t.Errorf("got %v connections of an edge that has let nobody in, want 0", got.Connections)
+	}
+
 	for _, bad := range []string{"", "{", "barrage_edge_connections 3\n"} {
 		if _, err := readSample([]byte(bad), time.Now()); err == nil || !strings.Contains(err.Error(), "not a page of") {
 			t.Errorf("%q: %v", bad, err)
