@@ -20,6 +20,7 @@ jobs:
           - { target: test-slow, cache: test-slow }
           - { target: test-faults, cache: .faults }
           - { target: test-model, cache: test-model }
+          - { target: test-rollouts, cache: test-slow }
           - { target: vulncheck, cache: vulncheck }
     runs-on: ubuntu-24.04
     timeout-minutes: 60

@@ -177,7 +177,7 @@ func TestRollbackBelowLevelIsRefused(t *testing.T) {
 	// From now on, the previous version understands the same level.
 	gittest.Git(t, w.work, "checkout", "--quiet", "fleet")
 	gittest.Git(t, w.work, "pull", "--quiet", "origin", "main")
-	w.edit(good, "1.5.1")
+	w.edit(strings.ReplaceAll(next, "1", "2"), "1.5.1")
 	if _, err := w.run("rollout"); err != nil {
 		t.Fatal(err)
 	}

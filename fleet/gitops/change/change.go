@@ -31,6 +31,8 @@ type Input struct {
 	Earlier    [][]byte          // the fleet files in the repository's history, newest first, starting with the one that runs
 	Lost       []string          // leaving clusters that will not respond again
 
+	Raises render.Raises // the capacity that is committed at once, before all other steps
+
 	MembersChanged bool // the reshaping that is under way may have added or removed core nodes
 }
 
@@ -52,6 +54,12 @@ type Change struct {
 // New compares a fleet file with the repository.
 func New(in Input) (c *Change, err error) {
 	in.Want = clone(in.Want)
+	if len(in.Raises) > 0 {
+		if in.Files, err = in.Raises.Apply(in.Files); err != nil {
+			return nil, err
+		}
+	}
+
 	c = &Change{in: in, withLeaving: clone(in.Want), waveFleet: in.Want}
 	if c.have, err = Read(in.Files); err != nil {
 		return nil, err

@@ -47,9 +47,18 @@ func (c *Change) changedKeys(previous *spec.Fleet) []Key {
 		}
 		value.Set(reflect.ValueOf(wanted))
 
+		if effect != noEffect && addsCapacity(key, old, value) {
+			effect = "applied at once"
+		}
 		keys = append(keys, Key{place, effect})
 	})
 	return keys
+}
+
+// addsCapacity reports whether a key's new value needs no waves.
+func addsCapacity(key string, old, wanted reflect.Value) bool {
+	isBound := key == "regions.clusters.min" || key == "regions.clusters.max"
+	return key == "predictor.events" || isBound && wanted.Int() > old.Int()
 }
 
 // rendersAlike reports whether candidate, which has the old value of one key, gives the wanted files.

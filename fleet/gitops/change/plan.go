@@ -22,7 +22,7 @@ type Plan struct {
 	Refused Refusals `json:"refused"`
 
 	// What the steps include.
-	Waves      bool `json:"-"` // at least one wave updates a cluster
+	Waves      bool `json:"-"` // at least one cluster is updated before any reshaping
 	Reshapes   bool `json:"-"` // disks, members or placements change after the waves
 	Members    bool `json:"-"` // core nodes join or leave
 	Placements bool `json:"-"` // a placement or the home region changes
@@ -36,7 +36,10 @@ type Step struct {
 }
 
 // Plan returns the steps that lead from the observed state l to the new fleet file, or why the change is refused.
-func (c *Change) Plan(l Live) (*Plan, error) {
+func (c *Change) Plan(l Live) (*Plan, error) { return c.PlanReturn(l, "") }
+
+// PlanReturn is like Plan, for a fleet file that is reached by the rollback of the rollout with the title undone.
+func (c *Change) PlanReturn(l Live, undone string) (*Plan, error) {
 	p := &Plan{Keys: []Key{}, Steps: []Step{}, Notes: []string{}, Unseen: []string{}, Refused: append(Refusals{}, c.refused...)}
 	surplus, foreign := c.surplusMembers(l)
 
@@ -64,13 +67,17 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 		p.Notes = append(p.Notes, fmt.Sprintf("the member %s is in no cluster of the fleet, and stays; if it is gone: barrage core remove %[1]s", id))
 	}
 
+	if len(c.in.Raises) > 0 {
+		p.Steps = append(p.Steps, Step{Do: "at once: raise the capacity (" + strings.Join(c.in.Raises.Lines(), "; ") + ")"})
+	}
+
 	if len(p.Refused) == 0 {
 		waveLayout, err := Read(c.waveFiles)
 		if err != nil {
 			return nil, err
 		}
 		p.Notes = append(p.Notes, firstServices(c.have, waveLayout)...)
-		c.planWaves(p, waveLayout, l)
+		c.planWaves(p, waveLayout, l, undone)
 		if p.Reshapes {
 			c.planReshape(p, waveLayout, l, surplus)
 		}
@@ -106,23 +113,40 @@ func restarts(from, to Layout, cluster string) (list []string) {
 }
 
 // planWaves adds a step for each wave that changes a cluster. waveLayout is what runs after all waves.
-func (c *Change) planWaves(p *Plan, waveLayout Layout, l Live) {
+// If a rollout is undone, its rollback takes the place of the waves.
+func (c *Change) planWaves(p *Plan, waveLayout Layout, l Live, undone string) {
 	f, files := c.Waves()
 	voters := Voters(c.have, waveLayout, l)
 
-	for i, w := range f.Waves {
+	waves := f.Waves
+	if undone != "" {
+		waves = []spec.Wave{{}}
+		for _, w := range f.Waves {
+			waves[0].Regions = append(waves[0].Regions, w.Regions...)
+		}
+	}
+
+	var lastSteps []Step
+	for i, w := range waves {
 		var step Step
 		var changedClusters, restartingVoters, notice []string
 		for _, region := range w.Regions {
 			for _, cl := range f.Region(region).Clusters {
 				dir := render.Dir(region, cl.Name)
 				restartedWorkloads := restarts(c.have, waveLayout, cl.Name)
-				unchanged := maps.EqualFunc(within(c.in.Files, dir), within(files, dir), bytes.Equal)
+				changedFiles := differences(within(c.in.Files, dir), within(files, dir))
 
 				// While a reshaping is under way, a node that has not finished joining would block a wave.
 				// So changes that restart nothing get no wave: the reshaping's own commits include them.
 				leftToReshaping := c.in.Began != nil && len(restartedWorkloads) == 0
-				if unchanged || leftToReshaping {
+				if len(changedFiles) == 0 || leftToReshaping {
+					continue
+				}
+
+				// The controller supervises the waves, so it changes after them.
+				if len(within(changedFiles, dir+"/controller")) == len(changedFiles) {
+					lastSteps = append(lastSteps, Step{Do: "update the controller", Restarts: restartedWorkloads})
+					p.Waves = true
 					continue
 				}
 
@@ -141,11 +165,24 @@ func (c *Change) planWaves(p *Plan, waveLayout Layout, l Live) {
 		if len(changedClusters) > 0 {
 			notice = append(notice, c.planRestarts(p, voters, restartingVoters)...)
 			step.Do = fmt.Sprintf("wave %d: update %s, and soak for %s", i+1, strings.Join(changedClusters, ", "), w.Soak)
+			if undone != "" {
+				step.Do = fmt.Sprintf("roll back %s from %s, without soaks", undone, strings.Join(changedClusters, ", "))
+			}
 			step.Clients = strings.Join(slices.Compact(slices.Sorted(slices.Values(notice))), "; ")
 			p.Steps = append(p.Steps, step)
 			p.Waves = true
 		}
 	}
+	p.Steps = append(p.Steps, lastSteps...)
+}
+
+// differences returns the files that only one side has, or whose content differs.
+func differences(a, b render.Files) render.Files {
+	all := render.Files{}
+	maps.Copy(all, a)
+	maps.Copy(all, b)
+	maps.DeleteFunc(all, func(name string, _ []byte) bool { return bytes.Equal(a[name], b[name]) })
+	return all
 }
 
 // planReshape lists the steps that Next will take: disks grow, nodes join, placements change, and nodes leave.

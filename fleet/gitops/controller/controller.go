@@ -5,13 +5,30 @@
 // the newest rollout. The commands of barrage fleet, also the one in the controller's pod, call these.
 package controller
 
-import "time"
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/gate"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
 
 // Access says how to reach a fleet's clusters and its core.
 type Access struct {
 	Kubeconfig  string   // empty: the default one
 	OperatorTLS string   // directory with an operator's certificate
 	Lost        []string // removed clusters that are gone for good
+
+	standIn standIn // nil outside simulations
+}
+
+// A standIn takes the place of the clusters in a simulation, and of what differs between releases of this program.
+type standIn interface {
+	readClusters(*spec.Fleet) []ClusterStatus
+	readEdges(cluster string) map[string]gate.Sample
+	replaceCore(*rollout.Fleet) // sets the fields that read and delete core's pods
+	components() render.Components
 }
 
 // Options are the settings of a rollout.

@@ -23,16 +23,12 @@ func (o Options) job(repo *rollout.Repo, obs *observer, files render.Files, logf
 	j := &rollout.Job{
 		Fleet:     o.fleet(repo, obs, logf),
 		Manifests: rollout.Manifests{Files: files, LevelPins: render.LevelPins(f, pinReason)},
-		Version:   hashFiles(files),
+		Version:   rolloutVersion(f, files),
 		Title:     f.Version.Tag,
 		Same:      sameRollout,
 		Again:     o.Again,
 	}
 
-	// A new attempt renders the same files, but must not count as the version that has failed.
-	if f.Version.Attempt != 0 {
-		j.Version += fmt.Sprint("-", f.Version.Attempt)
-	}
 	if j.Title == "" {
 		j.Title = f.Version.Digest[:len("sha256:")+12]
 	}
@@ -49,10 +45,19 @@ func (o Options) job(repo *rollout.Repo, obs *observer, files render.Files, logf
 	return j
 }
 
+// rolloutVersion identifies the rollout of a fleet file's rendered files.
+func rolloutVersion(f *spec.Fleet, files render.Files) string {
+	// A new attempt renders the same files, but must not count as the version that has failed.
+	if f.Version.Attempt != 0 {
+		return fmt.Sprint(hashFiles(files), "-", f.Version.Attempt)
+	}
+	return hashFiles(files)
+}
+
 // fleet returns the callbacks through which a rollout or a rollback reads and changes the observer's clusters.
 func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...any)) rollout.Fleet {
 	f := obs.fleet
-	return rollout.Fleet{
+	fleet := rollout.Fleet{
 		Repo:    repo,
 		Timeout: waveTimeout(f),
 		Observe: obs.observe,
@@ -68,7 +73,14 @@ func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...a
 			return o.voters(ctx, f, now, target)
 		},
 		IgnoreQuorum: o.IgnoreQuorum,
+		KeepRaise:    keepRaise,
 	}
+
+	if o.standIn != nil {
+		obs.standIn = o.standIn
+		o.standIn.replaceCore(&fleet)
+	}
+	return fleet
 }
 
 // dependencyWaits is the extra time that a wave needs if Flux runs with its default flags. Up to four

@@ -18,6 +18,7 @@ import (
 type observer struct {
 	fleet      *spec.Fleet
 	kubeconfig string
+	standIn    standIn
 
 	judge        *gate.Judge    // nil: no gate is evaluated
 	repo         *rollout.Repo  // set with judge
@@ -44,7 +45,11 @@ func (obs *observer) close() {
 // observe returns the state of each cluster, by name. moved are the waves whose new files the rollout has
 // committed so far.
 func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
-	obs.rows = ReadClusters(ctx, obs.fleet, obs.kubeconfig)
+	if obs.standIn != nil {
+		obs.rows = obs.standIn.readClusters(obs.fleet)
+	} else {
+		obs.rows = ReadClusters(ctx, obs.fleet, obs.kubeconfig)
+	}
 	verdicts := obs.evaluate(ctx, moved)
 
 	seen := map[string]rollout.Observation{}
@@ -109,6 +114,11 @@ func (obs *observer) read(ctx context.Context, row *ClusterStatus, moved []rollo
 		reading.Err = errors.New(row.Why)
 		return reading
 	}
+	if obs.standIn != nil {
+		reading.Edges = obs.standIn.readEdges(row.Cluster)
+		return reading
+	}
+
 	api, err := OpenCluster(obs.fleet, obs.kubeconfig, row.Cluster)
 	if err != nil {
 		reading.Err = err

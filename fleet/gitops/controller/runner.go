@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type Runner struct {
 	watching       bool   // a Watcher runs it
 	rollbackReason string // set if it undoes a reshaping
 
+	capacity         capacityRaiser
 	plan             *change.Plan // nil: a new one is needed
 	printedSteps     string       // the plan that was printed last
 	observer         *observer
@@ -61,6 +63,43 @@ func (r *Runner) Run(ctx context.Context) error {
 
 // Step acts once, and returns what it waits for; empty: there is nothing left to do.
 func (r *Runner) Step(ctx context.Context) (waits string, err error) {
+	raiseErr := r.raiseCapacity(ctx)
+	switch {
+	case raiseErr == nil:
+		return r.step(ctx)
+	case r.Repo.Unfinished() != nil && !errors.Is(raiseErr, rollout.ErrOutdated):
+		// The error must not stop a rollout that may have to be rolled back.
+		r.note(raiseErr.Error())
+		waits, err = r.step(ctx)
+		if r.watching {
+			err = cmp.Or(err, raiseErr)
+		}
+		return waits, err
+	case rollout.Temporary(raiseErr):
+		_ = r.Repo.Fetch(ctx) // the next attempt reports an error
+		return r.note(raiseErr.Error()), nil
+	}
+	return "", raiseErr
+}
+
+// raiseCapacity commits the capacity that the fleet file adds, which waits for no other step.
+func (r *Runner) raiseCapacity(ctx context.Context) error {
+	r.capacity.repo = r.Repo
+	r.capacity.logf = r.Logf
+
+	switch {
+	case r.rollbackReason != "":
+		return nil
+	case r.Dir != "" && !r.capacity.hasLocal:
+		return r.capacity.fromLocal(ctx, r.Text, r.Dir)
+	case r.Dir != "" && !r.continues():
+		return nil // Git has a local fleet file only from the first wave on
+	}
+	return r.capacity.fromGit(ctx)
+}
+
+// step moves the waves, and then reshapes the fleet.
+func (r *Runner) step(ctx context.Context) (waits string, err error) {
 	if r.plan == nil {
 		if err := r.prepare(ctx); err != nil {
 			return "", err
@@ -98,6 +137,7 @@ func (r *Runner) Step(ctx context.Context) (waits string, err error) {
 	}
 
 	if waits == "" {
+		r.close()
 		r.plan = nil // a watcher goes on, and the repository may change
 	}
 	return waits, err
@@ -109,13 +149,13 @@ func (r *Runner) prepare(ctx context.Context) error {
 	if err := r.refresh(); err != nil {
 		return err
 	}
-	plan, err := r.Survey.MakePlan(ctx)
+	plan, barred, err := r.Survey.makePlan(ctx)
 	if err != nil {
 		return err
 	}
 
-	// A watcher plans often, so a plan is printed only if its steps have changed.
-	if steps := fmt.Sprint(plan.Steps); steps != r.printedSteps {
+	// A watcher plans often, so a plan is printed only if its steps have changed, and can be taken.
+	if steps := fmt.Sprint(plan.Steps); steps != r.printedSteps && (barred == nil || r.Options.Again) {
 		r.printedSteps = steps
 		for _, line := range plan.Lines() {
 			r.Logf("%s", line)
@@ -137,6 +177,11 @@ func (r *Runner) prepare(ctx context.Context) error {
 		r.job.Dir = r.Dir
 		r.job.Watching = r.watching
 		r.job.Permit = r.permit
+		r.job.Raise = r.capacity.follow
+		r.job.History = r.Survey.history
+		if r.continues() && r.Options.rendersAsBegun(r.Repo, r.job.Version) {
+			r.job.Version = r.Repo.Unfinished().Version
+		}
 	}
 
 	r.plan = plan
@@ -162,12 +207,14 @@ func (r *Runner) refuse(ctx context.Context, plan *change.Plan) error {
 }
 
 // continues reports whether the fleet file has an unfinished rollout.
-func (r *Runner) continues() bool {
-	rec := r.Repo.Unfinished()
+func (r *Runner) continues() bool { return continuesRollout(r.Repo, r.Text) }
+
+func continuesRollout(repo *rollout.Repo, fleetFile []byte) bool {
+	rec := repo.Unfinished()
 	if rec == nil {
 		return false
 	}
-	same, err := sameRollout(r.Repo.Describing(rec), r.Text)
+	same, err := sameRollout(repo.Describing(rec), fleetFile)
 	return err == nil && same
 }
 
@@ -180,7 +227,7 @@ func (r *Runner) permit(ctx context.Context, firstWave bool) error {
 
 	// An unfinished rollout was continued in spite of refusals. Their cause may be gone by now.
 	if len(r.plan.Refused) > 0 {
-		plan, err := r.Survey.MakePlan(ctx)
+		plan, _, err := r.Survey.makePlan(ctx)
 		if err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -26,6 +27,7 @@ const coreTimeout = time.Minute
 type Survey struct {
 	*change.Change
 	access  Access
+	history history
 	heads   [2]string                // of the repository, when the survey was made
 	paused  string                   // why rollouts are paused; empty: they are not
 	waves   *rollout.Record          // the rollout of waves that is under way, or nil
@@ -40,16 +42,12 @@ func (a Access) Survey(repo *rollout.Repo, f *spec.Fleet) (s *Survey, err error)
 		return nil, err
 	}
 
-	input := change.Input{Want: f, Lost: a.Lost}
-	if input.Components, err = Validate(f); err != nil {
+	input, err := a.readInput(repo, repo.Head(), f)
+	if err != nil {
 		return nil, err
 	}
-	if input.Files, err = repo.Files(repo.Head()); err != nil {
-		return nil, err
-	}
-
-	if input.Earlier, err = repo.FleetFiles(repo.Head()); err != nil {
-		return nil, err
+	if input.Raises, err = raisesFor(repo, input.Files, f); err != nil {
+		return nil, &ops.UsageError{Err: err}
 	}
 
 	if s.reshape != nil {
@@ -63,6 +61,10 @@ func (a Access) Survey(repo *rollout.Repo, f *spec.Fleet) (s *Survey, err error)
 		return nil, &ops.UsageError{Err: err}
 	}
 
+	waveFleet, waveFiles := s.Waves()
+	s.history = history{repo: repo, fleet: f, version: rolloutVersion(f, waveFiles)}
+	s.history.levels = Options{Access: a}.fleet(repo, &observer{fleet: waveFleet}, nil).Levels
+
 	fleet := s.Clusters()
 	for i, dir := range change.Folders(fleet) {
 		if s.current[fleet.Clusters()[i].Name], err = repo.Current(dir); err != nil {
@@ -72,11 +74,51 @@ func (a Access) Survey(repo *rollout.Repo, f *spec.Fleet) (s *Survey, err error)
 	return s, nil
 }
 
+// readInput validates a fleet file, and reads what it has to be compared with at a commit.
+func (a Access) readInput(repo *rollout.Repo, commit string, f *spec.Fleet) (input change.Input, err error) {
+	input = change.Input{Want: f, Lost: a.Lost}
+	if input.Components, err = Validate(f); err != nil {
+		return input, err
+	}
+	if a.standIn != nil {
+		input.Components = a.standIn.components()
+	}
+
+	if input.Files, err = repo.Files(commit); err != nil {
+		return input, err
+	}
+	input.Earlier, err = repo.FleetFiles(commit)
+	return input, err
+}
+
 // MakePlan reads core and the clusters, and returns what a rollout would do.
 func (s *Survey) MakePlan(ctx context.Context) (*change.Plan, error) {
-	plan, err := s.Plan(s.readLive(ctx))
-	if err != nil {
-		return nil, err
+	plan, barred, err := s.makePlan(ctx)
+	if err == nil && barred != nil {
+		plan.Refused = append(plan.Refused, barred.Refusal)
+	}
+	return plan, err
+}
+
+// makePlan returns a plan, and separately why the earlier rollouts forbid it. A runner leaves that
+// to its job, which may first have to finish a rollback.
+func (s *Survey) makePlan(ctx context.Context) (plan *change.Plan, barred *barredError, err error) {
+	undone, verdict := s.history.Undoes(ctx)
+	title := ""
+	if undone != nil {
+		title = undone.Title
+	} else if verdict == nil {
+		verdict = s.history.Failure()
+	}
+	if verdict != nil && !errors.As(verdict, &barred) {
+		return nil, nil, verdict
+	}
+
+	if plan, err = s.PlanReturn(s.readLive(ctx), title); err != nil {
+		return nil, nil, err
+	}
+	if !plan.Waves {
+		barred = nil // the clusters already have these files
 	}
 
 	if s.paused != "" {
@@ -85,7 +127,7 @@ func (s *Survey) MakePlan(ctx context.Context) (*change.Plan, error) {
 	if rec := cmp.Or(s.waves, s.reshape); rec != nil {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("the rollout %s (%s) has not ended", rec.ID, rec.Title))
 	}
-	return plan, ctx.Err()
+	return plan, barred, ctx.Err()
 }
 
 // readLive reads core and all clusters.

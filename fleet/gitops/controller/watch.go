@@ -152,6 +152,11 @@ func (w *Watcher) load(text []byte) error {
 		return errors.New("the fleet file has git.signers, but this controller has no key to sign with; create its Secrets, and run barrage fleet rollout with --sign")
 	}
 
+	// A new runner would begin the soak and the gate's measurements again.
+	if w.runner != nil && w.runner.continues() && onlyCapacity(w.runner.Fleet, f) && continuesRollout(w.Repo, text) {
+		return nil
+	}
+
 	w.Reset()
 	w.runner = &Runner{Options: w.Options, Repo: w.Repo, Fleet: f, Text: text, Logf: w.Logf, watching: true}
 	// Take this setting straight from the fleet file. The controller's own flag changes only
@@ -236,6 +241,6 @@ func stuckAfter(f *spec.Fleet, rec *rollout.Record) time.Duration {
 		return waveTimeout(f)
 	}
 
-	wavesMoved := min(len(rec.WaveTimes()), len(f.Waves))
-	return waveTimeout(f) + 2*f.Waves[wavesMoved-1].Soak
+	wave := min(rec.Moved[len(rec.Moved)-1].Wave, len(f.Waves)-1)
+	return waveTimeout(f) + 2*f.Waves[wave].Soak
 }

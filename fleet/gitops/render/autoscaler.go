@@ -14,6 +14,9 @@ import (
 // cpuTarget is the share of its CPU request that an edge should use, in percent.
 const cpuTarget = 70
 
+// forecastPeriodSeconds is the time between two steps up of an autoscaler that follows a forecast.
+const forecastPeriodSeconds = 15
+
 // A scalingPace limits how fast an autoscaler adds or removes pods.
 type scalingPace struct {
 	windowSeconds int32 // the stabilization window
@@ -40,7 +43,7 @@ func (c *cluster) scaler() object {
 	if c.fleet.Predictor.Mode == "publish" {
 		// A forecast comes only one pod start ahead of the load. That leaves no time to double the pods
 		// several times, so one step may go all the way to the maximum.
-		behaviour.ScaleUp = scalingPace{percent: 100, pods: int32(c.spec.Max), periodSeconds: 15}.rules(autoscalingv2.MaxChangePolicySelect)
+		behaviour.ScaleUp = scalingPace{percent: 100, pods: int32(c.spec.Max), periodSeconds: forecastPeriodSeconds}.rules(autoscalingv2.MaxChangePolicySelect)
 	}
 	if c.fleet.Options.ExactScaling {
 		behaviour.ScaleUp.Tolerance = new(resource.MustParse("0"))

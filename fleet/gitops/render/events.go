@@ -19,6 +19,12 @@ const forecastService = "predictor-ops"
 // eventsService is the Service through which predictors read the admin API's events.
 const eventsService = "federation-ops"
 
+// The predictor's file of announced events, and its key for the cluster's share of them.
+const (
+	eventsFile = "events.yaml"
+	shareKey   = "events_share"
+)
+
 // events returns the predictor's settings and files for announced events. The file is there even if
 // it is empty, so that a new event does not replace the pods.
 func (c *cluster) events() (settings object, files map[string]string) {
@@ -33,13 +39,17 @@ func (c *cluster) events() (settings object, files map[string]string) {
 		regionEdges += other.Max
 	}
 	if regionEdges > c.spec.Max {
-		settings["events_share"] = float64(c.spec.Max) / float64(regionEdges)
+		settings[shareKey] = float64(c.spec.Max) / float64(regionEdges)
 	}
+	return settings, map[string]string{eventsFile: c.eventsText()}
+}
 
+// eventsText returns the file with the events of the cluster's region.
+func (c *cluster) eventsText() string {
 	regionEvents := slices.DeleteFunc(append([]schedule.Event{}, c.fleet.Predictor.Events...), func(e schedule.Event) bool {
 		return e.Region != "" && e.Region != c.region.Name
 	})
-	return settings, map[string]string{"events.yaml": string(text(schedule.List{Events: regionEvents}))}
+	return string(text(schedule.List{Events: regionEvents}))
 }
 
 // reachEvents lets the predictor connect to the ops listeners of the cluster's federation processes.

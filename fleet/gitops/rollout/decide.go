@@ -24,7 +24,7 @@ type Plan struct {
 
 // A Wave is the clusters that soak together.
 type Wave struct {
-	Clusters []string
+	Clusters []string      // empty: the wave is skipped
 	Soak     time.Duration // how long the wave must stay healthy
 }
 
@@ -47,8 +47,8 @@ type Moved struct {
 	Commit   string
 	At       time.Time
 	// Revisions are the revisions at which the folder of each cluster has the content
-	// of this wave: the commit itself, and later ones that did not change the
-	// folders.
+	// of this wave: the commit itself, and later ones that at most raised the
+	// folders' capacity.
 	Revisions []string
 	Before    string // Gate.Before of the moment before the commit; empty: it was not recorded
 }
@@ -186,6 +186,9 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 		}
 	}
 
+	for nextWave < len(p.Waves) && len(p.Waves[nextWave].Clusters) == 0 {
+		nextWave++
+	}
 	if nextWave == len(p.Waves) {
 		return Action{Kind: Done, Wave: nextWave - 1, HealthySince: healthySince, Reason: "every wave runs it and is healthy"}
 	}

@@ -25,10 +25,11 @@ func (r *Repo) FleetFiles(commit string) (texts [][]byte, err error) {
 	}
 
 	// Walk back through the commits that changed the rendered files, and then through those that changed the fleet file.
-	for _, watchedPath := range []string{clusters, FleetFile} {
+	lastEdit := func(commit string) (gitrepo.Commit, error) { return r.git.LastChange(commit, FleetFile) }
+	for _, search := range []func(string) (gitrepo.Commit, error){r.lastRendering, lastEdit} {
 		searchFrom := commit
 		for n := 0; searchFrom != "" && n < gitrepo.MaxHistory; n++ {
-			lastChange, err := r.git.LastChange(searchFrom, watchedPath)
+			lastChange, err := search(searchFrom)
 			if err != nil {
 				return nil, err
 			}
@@ -51,7 +52,7 @@ func (r *Repo) FleetFiles(commit string) (texts [][]byte, err error) {
 // whose last step came after the last change of the rendered files. It returns that one fleet file, or nothing.
 // A change of placements alters no rendered file, so FleetFiles would not otherwise see that it was rolled out.
 func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
-	rendered, err := r.git.LastChange(commit, clusters)
+	rendered, err := r.lastRendering(commit)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
 	afterRendering := r.commitsAfter(rendered.Hash)
 	afterCommit := r.commitsAfter(commit)
 	for _, rec := range r.records {
-		step := rec.Moved[len(rec.Moved)-1].Commit
+		step := rec.lastMove()
 		completed := rec.Reshapes && rec.Done != "" && !slices.Contains(afterCommit, rec.Done)
 		if completed && slices.Contains(afterRendering, step) {
 			text, err := r.Show(step, FleetFile)
@@ -89,15 +90,23 @@ func (r *Repo) Current(folder string) (m Moved, err error) {
 	return m, err
 }
 
-// Revisions returns a commit and the later ones at which folders are the same, as Flux names them.
+// Revisions returns a commit and the later ones at which folders are the same apart from raised capacity, as Flux names them.
 func (r *Repo) Revisions(commit string, folders []string) (list []string, err error) {
-	for _, c := range append([]string{commit}, r.commitsAfter(commit)...) {
-		same, err := r.git.Same(commit, c, folders...)
+	revision := func(commit string) string { return r.Branch + "@sha1:" + commit }
+	list = []string{revision(commit)}
+
+	reference := commit // the newest commit that has given the folders an accepted content
+	for _, c := range r.commitsAfter(commit) {
+		if slices.ContainsFunc(r.raises, func(o raise) bool { return o.commit == c && slices.Contains(list, revision(o.parent)) }) {
+			reference = c
+		}
+
+		same, err := r.git.Same(reference, c, folders...)
 		if err != nil {
 			return nil, err
 		}
 		if same {
-			list = append(list, r.Branch+"@sha1:"+c)
+			list = append(list, revision(c))
 		}
 	}
 	return list, nil
@@ -121,24 +130,51 @@ func (r *Repo) commitsAfter(commit string) (later []string) {
 	return later
 }
 
-// describedBefore returns the commit with the fleet file from which the folders before the newest
-// rollout were made. With one branch, the last commit before it may already have the new fleet file.
-func (r *Repo) describedBefore() (string, error) {
-	// r.records has the newest rollout first, so records[i+1] is the one before records[i].
-	for i := 0; ; i++ {
-		lastRendering, err := r.git.LastChange(r.records[i].Base, clusters)
-		if err != nil || i+1 == len(r.records) {
-			return lastRendering.Hash, err
-		}
+// An Origin says where the rendered files of a commit come from. Raised capacity does not count, and neither
+// do rollouts whose rollback has begun.
+type Origin struct {
+	FleetFile []byte  // from which they were made; nil if the repository does not have it
+	Rollout   *Record // that brought them; nil: they were committed without waves
+	Previous  string  // the commit before they were brought; empty if there is none
 
-		// If the previous rollout was rolled back, its fleet file does not run, and the search goes on.
-		switch previous := r.records[i+1]; {
-		case slices.Contains(r.commitsAfter(previous.Newest), lastRendering.Hash): // rendered by hand since then
-			return lastRendering.Hash, nil
-		case previous.Reshapes:
-			return cmp.Or(previous.Reverted, previous.Moved[len(previous.Moved)-1].Commit), nil
-		case previous.Reverting == "":
-			return previous.Moved[0].Commit, nil
+	commit string // that has FleetFile
+}
+
+// Origin returns the origin of a commit's rendered files. It ignores a rollout that has gone on after that commit.
+// With one branch, the commit itself may already have a newer fleet file.
+func (r *Repo) Origin(commit string) (o Origin, err error) {
+	rendering, err := r.lastRendering(commit)
+	if err != nil {
+		return o, err
+	}
+
+	later := r.commitsAfter(commit)
+	i := slices.IndexFunc(r.records, func(rec *Record) bool { return !slices.Contains(later, rec.Newest) })
+	if i < 0 || slices.Contains(r.commitsAfter(r.records[i].Newest), rendering.Hash) {
+		o = Origin{Previous: rendering.Parent(), commit: rendering.Hash}
+	} else {
+		switch rec := r.records[i]; {
+		case rec.Reshapes:
+			o = Origin{Rollout: rec, Previous: rec.Base, commit: cmp.Or(rec.Reverted, rec.lastMove())}
+		case rec.Reverting == "":
+			o = Origin{Rollout: rec, Previous: rec.Base, commit: rec.Moved[0].Commit}
+		default:
+			return r.Origin(rec.Base)
 		}
 	}
+
+	o.FleetFile, err = r.Show(o.commit, FleetFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return o, err
+}
+
+// lastRendering returns the last commit up to the given one that changed the rendered files to those of its fleet file.
+func (r *Repo) lastRendering(commit string) (gitrepo.Commit, error) {
+	last, err := r.git.LastChange(commit, clusters)
+	if err == nil && slices.ContainsFunc(r.raises, func(c raise) bool { return c.commit == last.Hash && c.partial }) {
+		return r.lastRendering(last.Parent())
+	}
+	return last, err
 }

@@ -25,6 +25,9 @@ type Fleet struct {
 	IgnoreQuorum bool
 	// Pods is used by rollbacks; nil: they only restore files.
 	Pods Pods
+	// KeepRaise returns files with the capacity that a commit has added between before and after.
+	// If it is nil, a rollback also undoes raised capacity.
+	KeepRaise func(before, after, files map[string][]byte) (map[string][]byte, error)
 	// Levels returns the levels of the core nodes; nil: they are not checked.
 	Levels func(ctx context.Context) Levels
 	Logf   func(format string, args ...any)

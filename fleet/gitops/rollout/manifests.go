@@ -53,7 +53,7 @@ func (m Manifests) differences(r *Repo, folders []string) (serviceDiffers, contr
 	// Make the controller's files equal on both sides, so that only the rest can differ.
 	maps.DeleteFunc(committed, func(name string, _ []byte) bool { return inside(controllers, name) })
 	maps.Copy(committed, within(m.Files, controllers...))
-	return !maps.EqualFunc(committed, m.Files, bytes.Equal), controllerDiffers, nil
+	return !maps.EqualFunc(committed, within(m.Files, folders...), bytes.Equal), controllerDiffers, nil
 }
 
 // waveChange returns the change that moves some clusters.

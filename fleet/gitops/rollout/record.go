@@ -13,8 +13,9 @@ type Record struct {
 	ID, Title, Version string
 	Base               string // commit before the first wave
 	Moved              []Moved
-	Waves              int // number of waves in total
-	Level              int // level that the previous version understands; 0: not known
+	Waves              int   // number of waves in total, without the skipped ones
+	Skipped            []int // the fleet file's waves in which nothing changes, in order and counted from 0
+	Level              int   // level that the previous version understands; 0: not known
 	// Reshapes is true if the rollout changes the core's members or disks. Moved then lists its steps instead
 	// of waves. It must not be undone with a Rollback, which would stop nodes that vote.
 	Reshapes bool
@@ -24,9 +25,11 @@ type Record struct {
 	Reverting string // the commit that began a rollback
 	Reverted  string // the commit that completed the rollback
 
-	Restored bool   // the rollback has restored all files
-	Failed   bool   // the version was unhealthy, or was rolled back by hand
-	Evidence string // from the message of Reverting, or else of Done
+	Restored bool // the rollback has restored all files
+	Failed   bool // the version was unhealthy, or was rolled back by hand
+	// ImageReverted is true if the rollout was undone because Git asked for the previous image again.
+	ImageReverted bool
+	Evidence      string // from the message of Reverting, or else of Done
 
 	Newest  string    // the rollout's newest commit
 	Updated time.Time // of that commit
@@ -47,6 +50,25 @@ func (r *Record) WaveTimes() (times []time.Time) {
 	return times
 }
 
+// waveOfFleetFile converts the index of a wave among those that the rollout moves to its index in the fleet file.
+func (r *Record) waveOfFleetFile(index int) int {
+	for _, skipped := range r.Skipped {
+		if skipped <= index {
+			index++
+		}
+	}
+	return index
+}
+
+// waveOfRollout is the inverse of waveOfFleetFile.
+func (r *Record) waveOfRollout(index int) int {
+	skippedBefore, _ := slices.BinarySearch(r.Skipped, index)
+	return index - skippedBefore
+}
+
+// lastMove returns the commit of the newest wave or step.
+func (r *Record) lastMove() string { return r.Moved[len(r.Moved)-1].Commit }
+
 // ending returns the trailers of a commit that moves no wave.
 func (r *Record) ending(end, cause string) Trailers {
 	return Trailers{Rollout: r.ID, Title: r.Title, Version: r.Version, End: end, Cause: cause}
@@ -54,6 +76,16 @@ func (r *Record) ending(end, cause string) Trailers {
 
 // Rollouts returns the rollouts in the repository's history, the newest first.
 func (r *Repo) Rollouts() ([]*Record, error) { return r.records, r.recordsErr }
+
+// Attempts returns the rollouts, followed by those whose signer's key has been removed since. Their
+// failures still count.
+func (r *Repo) Attempts() []*Record {
+	if r.signers == nil {
+		return r.records
+	}
+	unverified, _ := readRecords(r.log(), func(string) bool { return true }) // only trusted commits must be valid
+	return slices.Concat(r.records, unverified)
+}
 
 // Unfinished returns the newest rollout if its waves or their rollback have not ended, or else nil.
 func (r *Repo) Unfinished() *Record {
@@ -105,7 +137,8 @@ func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 	switch {
 	case trailers.End == "":
 		r.Waves = max(r.Waves, trailers.Waves)
-		r.Moved = append(r.Moved, Moved{Wave: trailers.Wave, Clusters: trailers.Clusters, Commit: commit.Hash, At: commit.Time, Before: trailers.Before})
+		r.Skipped = trailers.Skipped
+		r.Moved = append(r.Moved, Moved{Wave: r.waveOfFleetFile(trailers.Wave), Clusters: trailers.Clusters, Commit: commit.Hash, At: commit.Time, Before: trailers.Before})
 	case trailers.End == endDone:
 		r.Done = commit.Hash
 		r.Evidence = body
@@ -114,6 +147,7 @@ func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 		r.Reverting = commit.Hash
 		r.Evidence = body
 		r.Failed = trailers.Cause != causeWithdrawn
+		r.ImageReverted = trailers.ImageReverted
 	}
 
 	r.Restored = trailers.End == endRestored || trailers.End == endReverted

@@ -46,6 +46,7 @@ type Repo struct {
 	// Of Branch, the newest first.
 	records    []*Record
 	recordsErr error // why records cannot be read
+	raises     []raise
 }
 
 // Open fetches a repository.
@@ -82,7 +83,7 @@ func (r *Repo) Fetch(ctx context.Context) error {
 		}
 		if !signers.Equal(r.signers) {
 			r.signers = signers
-			r.records, r.recordsErr = readRecords(r.log(), r.trusted)
+			r.readLog()
 		}
 	}
 
@@ -120,9 +121,15 @@ func (r *Repo) setHead(branch, head string) error {
 	r.heads[branch] = head
 	r.logs[branch] = log
 	if branch == r.Branch {
-		r.records, r.recordsErr = readRecords(log, r.trusted)
+		r.readLog()
 	}
 	return nil
+}
+
+// readLog reads the trailers of the clusters' branch.
+func (r *Repo) readLog() {
+	r.records, r.recordsErr = readRecords(r.log(), r.trusted)
+	r.raises = readRaises(r.log(), r.trusted)
 }
 
 // A Change is the content of a commit.
@@ -174,7 +181,7 @@ func (r *Repo) commit(ctx context.Context, c Change, branch string, otherBranche
 	if commit, err = draft.Commit(ctx, c.message()); err != nil {
 		return "", err
 	}
-	if c.Rollout != "" && !r.trusted(commit) {
+	if (c.Rollout != "" || c.Capacity != "") && !r.trusted(commit) {
 		return "", errors.New("the signers would not accept this commit; sign it (--sign), and add that key's public half to --signers")
 	}
 

@@ -31,7 +31,8 @@ const quorumRemedy = "; all other files are restored. If a voter is gone for goo
 type restoration struct {
 	signedCommit    string            // the newest commit that needs no review
 	currentFiles    map[string][]byte // the files at signedCommit
-	oldFiles        map[string][]byte // the files before the rollout
+	baseFiles       map[string][]byte // the files before the rollout
+	oldFiles        map[string][]byte // baseFiles with the capacity that was raised since
 	restoredFiles   map[string][]byte // oldFiles with the edits of Pods.Keep
 	pendingClusters []string          // the clusters whose core folder has not been restored yet
 	coreFolders     map[string]string // the core folder of each of pendingClusters
@@ -45,13 +46,18 @@ func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, err
 	}
 
 	current, errCurrent := b.Repo.git.Files(unsigned.since, folders...)
-	old, errOld := b.Repo.git.Files(rec.Base, folders...)
-	newer, errNewer := b.Repo.git.Files(rec.Moved[len(rec.Moved)-1].Commit, folders...)
-	if err := cmp.Or(errCurrent, errOld, errNewer); err != nil {
+	base, errBase := b.Repo.Files(rec.Base)
+	newer, errNewer := b.Repo.git.Files(b.lastKeptMove(rec), folders...)
+	if err := cmp.Or(errCurrent, errBase, errNewer); err != nil {
 		return nil, err
 	}
+	old, err := b.keepRaises(rec.Base, base)
+	if err != nil {
+		return nil, err
+	}
+	old = within(old, folders...)
 
-	r := &restoration{signedCommit: unsigned.since, currentFiles: current, oldFiles: old, restoredFiles: maps.Clone(old), coreFolders: map[string]string{}}
+	r := &restoration{signedCommit: unsigned.since, currentFiles: current, baseFiles: base, oldFiles: old, restoredFiles: maps.Clone(old), coreFolders: map[string]string{}}
 	if b.Pods != nil {
 		edits, err := b.Pods.Keep(old, newer)
 		if err != nil {
@@ -68,6 +74,22 @@ func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, err
 		}
 	}
 	return r, nil
+}
+
+// lastKeptMove returns the wave that has brought the newest pods: that of rec, or of a later rollout that was kept.
+func (b *Rollback) lastKeptMove(rec *Record) string {
+	later := b.Repo.commitsAfter(rec.lastMove())
+	for _, other := range b.Repo.records {
+		if other.Reverting == "" && slices.Contains(later, other.lastMove()) {
+			return other.lastMove()
+		}
+	}
+	return rec.lastMove()
+}
+
+// dropUnchanged removes the edits that the copy of the old folders makes unnecessary.
+func (r *restoration) dropUnchanged(edits map[string][]byte) {
+	maps.DeleteFunc(edits, func(name string, content []byte) bool { return bytes.Equal(content, r.baseFiles[name]) })
 }
 
 // has reports whether the current content of a folder equals its content in the given files.
@@ -121,7 +143,7 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	case rec.Reverting == "":
 		c.Subject = fmt.Sprintf("fleet: begin to roll back %s from %s", rec.Title, clusterNames(folders))
 		waits = b.Evidence
-		if err := b.restoreFleetFile(rec, c.Copies); err != nil {
+		if err := b.restoreFleetFile(rec, &c); err != nil {
 			return "", err
 		}
 	case len(admitted) > 0 || len(r.pendingClusters) == 0:
@@ -139,7 +161,7 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	for _, folder := range folders {
 		c.Copies[folder] = rec.Base
 	}
-	maps.DeleteFunc(c.Edits, func(name string, content []byte) bool { return bytes.Equal(content, r.oldFiles[name]) })
+	r.dropUnchanged(c.Edits)
 	allRestored := len(admitted) == len(r.pendingClusters)
 	return waits, b.commit(ctx, rec, progress(allRestored), c)
 }
@@ -174,11 +196,13 @@ func (b *Rollback) complete(ctx context.Context, rec *Record, folders []string) 
 		return err
 	}
 
-	c := Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders)), Copies: map[string]string{}}
+	c := Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders)), Copies: map[string]string{}, Edits: map[string][]byte{}}
 	for _, folder := range folders {
 		if r.has(folder, r.restoredFiles) { // a repair by hand stays
 			c.Copies[folder] = rec.Base
+			maps.Copy(c.Edits, within(r.oldFiles, folder))
 		}
 	}
+	r.dropUnchanged(c.Edits)
 	return b.commit(ctx, rec, endReverted, c)
 }

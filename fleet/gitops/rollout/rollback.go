@@ -14,15 +14,17 @@ import (
 // ErrIncomplete means that a rollback has made no progress for too long. It can be continued.
 var ErrIncomplete = errors.New("the rollback is not complete")
 
-// A Rollback brings the clusters back to the files from before the newest rollout. Everything but
-// the core nodes goes back at once. They follow as their quorums allow.
+// A Rollback brings the clusters back to the files from before a rollout, but keeps the capacity that was raised
+// since. Everything but the core nodes goes back at once. They follow as their quorums allow.
 type Rollback struct {
 	*Fleet
 	ID        string // of the rollout to undo
 	Evidence  string // the reason for the rollback; one that has already begun keeps its recorded reason
 	Withdrawn bool   // the version has not failed, but is no longer wanted
 
-	began time.Time // when this process took its first step
+	imageReverted bool      // Record.ImageReverted
+	fleetFile     []byte    // that the first commit brings; nil: see restoreFleetFile
+	began         time.Time // when this process took its first step
 }
 
 // Step acts once, and returns what it waits for; empty: the clusters run the old version.
@@ -32,7 +34,11 @@ func (b *Rollback) step(ctx context.Context) (waits string, err error) {
 	if len(b.Repo.records) == 0 || b.Repo.records[0].ID != b.ID {
 		return "", fmt.Errorf("%w; see barrage fleet history", ErrUnderWay)
 	}
-	rec := b.Repo.records[0]
+	return b.undo(ctx, b.Repo.records[0])
+}
+
+// undo acts once. The first commit of a rollback makes its record the newest, if it was not.
+func (b *Rollback) undo(ctx context.Context, rec *Record) (waits string, err error) {
 	if rec.Reverted != "" {
 		return "", nil
 	}
@@ -109,12 +115,16 @@ func clusterNames(folders []string) string {
 	return cmp.Or(strings.Join(names, ", "), "no cluster")
 }
 
-// restoreFleetFile sets copies[FleetFile] to the commit with the fleet file from before the rollout. With a single
+// restoreFleetFile makes a change bring back the fleet file from before the rollout. With a single
 // branch, people edit that same file. It is then restored only if it has failed and nobody has changed it since.
-func (b *Rollback) restoreFleetFile(rec *Record, copies map[string]string) error {
+func (b *Rollback) restoreFleetFile(rec *Record, c *Change) error {
 	r := b.Repo
-	if r.TwoBranches() {
-		copies[FleetFile] = rec.Base
+	switch {
+	case b.fleetFile != nil:
+		c.Edits[FleetFile] = b.fleetFile
+		return nil
+	case r.TwoBranches():
+		c.Copies[FleetFile] = rec.Base
 		return nil
 	}
 
@@ -122,13 +132,10 @@ func (b *Rollback) restoreFleetFile(rec *Record, copies map[string]string) error
 		return err
 	}
 
-	before, err := r.describedBefore()
-	if err != nil {
-		return err
-	}
-	has, err := r.git.Has(before, FleetFile)
-	if has && r.trusted(before) {
-		copies[FleetFile] = before
+	// A fleet file from before a raise would ask for the lower capacity again.
+	before, err := r.Origin(rec.Base)
+	if err == nil && before.FleetFile != nil && r.trusted(before.commit) && len(r.raisesAfter(before.commit)) == 0 {
+		c.Copies[FleetFile] = before.commit
 	}
 	return err
 }
@@ -170,6 +177,7 @@ func (b *Rollback) commit(ctx context.Context, rec *Record, end string, c Change
 
 	c.Body = b.Evidence
 	c.Trailers = rec.ending(end, cause(b.Withdrawn))
+	c.ImageReverted = b.imageReverted && rec.Reverting == ""
 	if _, err := b.Repo.Commit(ctx, c); err != nil {
 		return fmt.Errorf("roll back %s: %w\n%s", rec.Title, err, b.Evidence)
 	}

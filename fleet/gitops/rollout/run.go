@@ -20,6 +20,17 @@ var (
 	ErrStale = errors.New("the files of the earlier rollout are restored")
 )
 
+// A History compares a job's fleet file with those of the earlier rollouts.
+type History interface {
+	// Failure returns an error if the fleet file asks for something that has failed.
+	Failure() error
+	// Undoes returns the finished rollout whose rollback leads to the fleet file; nil if there is none.
+	// It returns ErrLevel if that rollout cannot be rolled back.
+	Undoes(ctx context.Context) (*Record, error)
+	// RevertsImage reports whether a fleet file has the image that a rollout has replaced.
+	RevertsImage(rec *Record, fleetFile []byte) bool
+}
+
 // A Job is one rollout. It starts at the beginning, or continues where an earlier
 // process has stopped.
 type Job struct {
@@ -39,6 +50,10 @@ type Job struct {
 	// Permit checks whether a wave may be moved, for example whether the image exists; nil: no check.
 	// It is called before each wave.
 	Permit func(ctx context.Context, firstWave bool) error
+	// Raise returns rendered files with the capacity that Git's fleet file adds to them; nil: it adds none.
+	Raise func(ctx context.Context, files map[string][]byte) (map[string][]byte, error)
+	// History judges Text by the earlier rollouts; nil: they do not matter.
+	History History
 
 	rollback     *Rollback
 	healthySince time.Time
@@ -102,14 +117,30 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 // begin moves the first wave, if there is anything to roll out. restored is nil, or an earlier rollout whose rollback
 // has restored all files and waits for the clusters. If this job has no wave to move, it continues that rollback.
 func (j *Job) begin(ctx context.Context, restored *Record) (waits string, err error) {
-	serviceDiffers, controllerDiffers, err := j.differences(j.Repo, j.folders(j.clusters()))
+	refused := j.checkSource(ctx)
+	if refused == nil && j.Dir == "" {
+		if err := j.followCapacity(ctx); err != nil {
+			return "", err
+		}
+	}
+
+	skipped, controllerDiffers, err := j.unchangedWaves()
 	if err != nil {
 		return "", err
 	}
+	serviceDiffers := len(skipped) < len(j.Waves)
 
-	refused := j.checkSource(ctx)
-	if serviceDiffers || controllerDiffers {
-		refused = cmp.Or(j.failedBefore(), refused)
+	// Going back needs no waves, because the fleet has already been healthy with this fleet file.
+	var undone *Record
+	if refused == nil && serviceDiffers && j.History != nil {
+		undone, refused = j.History.Undoes(ctx)
+	}
+	if undone != nil {
+		return j.returnFrom(ctx, undone)
+	}
+
+	if (serviceDiffers || controllerDiffers) && j.History != nil && !j.Again {
+		refused = cmp.Or(j.History.Failure(), refused)
 	}
 	switch {
 	case restored != nil && (refused != nil || !serviceDiffers):
@@ -127,7 +158,61 @@ func (j *Job) begin(ctx context.Context, restored *Record) (waits string, err er
 	if !serviceDiffers {
 		return "", j.commitWithoutWaves(ctx, controllerDiffers)
 	}
-	return j.advance(ctx, &Record{}, nil)
+
+	// A failed version that could not be rolled back must prove itself again where it runs, before it spreads.
+	if records := j.Repo.records; len(records) > 0 && records[0].Failed && records[0].Reverting == "" {
+		skipped = nil
+	}
+	return j.advance(ctx, &Record{Skipped: skipped}, nil)
+}
+
+// unchangedWaves returns the waves in whose clusters at most the controller changes, and whether it does.
+func (j *Job) unchangedWaves() (unchanged []int, controllerDiffers bool, err error) {
+	for i, w := range j.Waves {
+		service, controller, err := j.differences(j.Repo, j.folders(w.Clusters))
+		if err != nil {
+			return nil, false, err
+		}
+		if !service {
+			unchanged = append(unchanged, i)
+		}
+		controllerDiffers = controllerDiffers || controller
+	}
+	return unchanged, controllerDiffers, nil
+}
+
+// followCapacity gives the job's files the capacity that Git asks for now, so that no wave undoes a raise.
+func (j *Job) followCapacity(ctx context.Context) error {
+	if j.Raise == nil {
+		return nil
+	}
+
+	files, err := j.Raise(ctx, j.Files)
+	if err == nil {
+		j.Files = files
+	}
+	return err
+}
+
+// returnFrom begins the rollback of a finished rollout, because this job has the fleet file from before it.
+func (j *Job) returnFrom(ctx context.Context, rec *Record) (waits string, err error) {
+	j.rollback = &Rollback{
+		Fleet:         &j.Fleet,
+		ID:            rec.ID,
+		Evidence:      "the fleet file has returned to the one before it",
+		Withdrawn:     true,
+		imageReverted: j.History.RevertsImage(rec, j.Text),
+	}
+	if j.Dir != "" {
+		j.rollback.fleetFile = j.Text
+	}
+
+	if j.Repo.TwoBranches() {
+		if err := j.Repo.confirm(ctx); err != nil {
+			return "", err
+		}
+	}
+	return j.rollback.undo(ctx, rec)
 }
 
 // checkSource returns an error if the repository has a newer fleet file.
@@ -143,29 +228,16 @@ func (j *Job) checkSource(ctx context.Context) error {
 	return err
 }
 
-// failedBefore returns an error if the last rollout of this fleet file has failed.
-func (j *Job) failedBefore() error {
-	// A failure also counts if its signer's key has been removed since.
-	unverified, _ := readRecords(j.Repo.log(), func(string) bool { return true }) // only trusted commits must be valid
-	records := slices.Concat(j.Repo.records, unverified)
-
-	i := slices.IndexFunc(records, func(r *Record) bool { return (r.Version == j.Version || r.Title == j.Title) && j.owns(r) })
-	if i < 0 || !records[i].Failed || j.Again {
-		return nil
-	}
-
-	const remedy = "change the fleet file, raise version.attempt, or try again with --again"
-	rec := records[i]
-	if rec.Reverting == "" {
-		return fmt.Errorf("%s has failed, and %w; %s:\n%s", rec.Title, ErrLevel, remedy, rec.Evidence)
-	}
-	return fmt.Errorf("%w by %s; %s:\n%s", ErrReverted, short(rec.Reverting), remedy, rec.Evidence)
-}
-
 // advance evaluates the moved waves, and moves the next. sourceErr is set if the newest fleet file in Git cannot be
 // used, for example because it is unsigned. The rollout may then still wait or roll back, but does not go forward.
 func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits string, err error) {
-	plan := Plan{Waves: j.Waves, Timeout: j.Timeout}
+	plan := Plan{Waves: slices.Clone(j.Waves), Timeout: j.Timeout}
+	for i := range plan.Waves {
+		if slices.Contains(rec.Skipped, i) {
+			plan.Waves[i] = Wave{}
+		}
+	}
+
 	moved := slices.Clone(rec.Moved)
 	for i, m := range moved {
 		if m.Wave >= len(j.Waves) {
@@ -205,8 +277,12 @@ func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits 
 // move commits as much of a wave as the quorums allow.
 func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string]Observation) (string, error) {
 	first := len(rec.Moved) == 0
-	if j.Permit != nil && !first { // begin has already checked the first wave
-		if err := j.Permit(ctx, false); err != nil {
+	if !first { // begin has already prepared the first wave
+		err := j.followCapacity(ctx)
+		if err == nil && j.Permit != nil {
+			err = j.Permit(ctx, false)
+		}
+		if err != nil {
 			return "", err
 		}
 	}
@@ -227,9 +303,11 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 
 	names := strings.Join(admitted, ", ")
 	c.Subject = fmt.Sprintf("fleet: %s for wave %d of %d (%s)", j.Title, act.Wave+1, len(j.Waves), names)
-	c.Trailers = Trailers{Rollout: rec.ID, Title: j.Title, Version: j.Version, Wave: act.Wave, Waves: len(j.Waves)}
+	c.Trailers = Trailers{Rollout: rec.ID, Title: j.Title, Version: j.Version, Wave: rec.waveOfRollout(act.Wave), Waves: len(j.Waves) - len(rec.Skipped), Skipped: rec.Skipped}
 	c.Before = seen[admitted[0]].Gate.Before
-	if len(admitted) < len(j.Waves[act.Wave].Clusters) {
+
+	// Releases up to 0.4.0 do not know of skipped waves. Without the names, they would take other clusters for moved.
+	if len(admitted) < len(j.Waves[act.Wave].Clusters) || len(rec.Skipped) > 0 {
 		c.Clusters = admitted
 	}
 	if first {
@@ -323,6 +401,10 @@ func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdr
 
 	if rec.Reverting == "" || j.rollback == nil || j.rollback.ID != rec.ID {
 		j.rollback = &Rollback{Fleet: &j.Fleet, ID: rec.ID, Evidence: evidence, Withdrawn: withdrawn}
+	}
+	if withdrawn && j.History != nil {
+		wanted, _ := j.Repo.Wanted() // nil after an error
+		j.rollback.imageReverted = j.History.RevertsImage(rec, wanted)
 	}
 
 	waits, err = j.rollback.step(ctx)

@@ -148,10 +148,7 @@ func TestBadVersionIsRolledBack(t *testing.T) {
 	if got := gittest.Git(t, url, "log", "--format=%s", "main", "--", "clusters/us"); got != "first" {
 		t.Errorf("us saw %q", got)
 	}
-	// The same fleet file is not tried again; another one is.
-	if err := job(t, url, "v2", &world{}).Run(t.Context()); !errors.Is(err, ErrReverted) {
-		t.Errorf("the same again: %v", err)
-	}
+	// Another fleet file is rolled out.
 	if err := job(t, url, "v3", &world{}).Run(t.Context()); err != nil || content(t, url, "ap-1") != "v3" {
 		t.Errorf("%v, ap-1 has %s", err, content(t, url, "ap-1"))
 	}
@@ -264,6 +261,17 @@ func TestBadVersionAboveLevelStays(t *testing.T) {
 	if content(t, url, "eu-1") != "v2" {
 		t.Errorf("eu-1 has %s", content(t, url, "eu-1"))
 	}
+
+	// A retry changes nothing in eu-1, but must not leave it out.
+	retry := job(t, url, "v2", w)
+	if _, err := retry.Step(t.Context()); err != nil || content(t, url, "us-1") != "v1" {
+		t.Errorf("%v, us-1 has %s", err, content(t, url, "us-1"))
+	}
+	w.broken["eu-1"] = false
+	if err := retry.Run(t.Context()); err != nil {
+		t.Error(err)
+	}
+
 	if err := job(t, url, "v3", &world{}).Run(t.Context()); err != nil || content(t, url, "ap-1") != "v3" {
 		t.Errorf("%v, ap-1 has %s", err, content(t, url, "ap-1"))
 	}

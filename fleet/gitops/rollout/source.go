@@ -13,7 +13,8 @@ import (
 // ErrOutdated means that the local fleet file lacks a change that is in the repository.
 var ErrOutdated = errors.New("the repository's fleet file has changed since yours: run git pull, then check yours again")
 
-// SameFunc reports whether two fleet files ask for the same rollout. It fails if the second is invalid.
+// SameFunc reports whether two fleet files ask for the same rollout. The second may have more capacity.
+// It fails if the second is invalid.
 type SameFunc func(a, b []byte) (bool, error)
 
 // Wanted returns the fleet file that Git asks for, or ErrUnsigned.

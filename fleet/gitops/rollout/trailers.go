@@ -18,6 +18,9 @@ const (
 	trailerLevel    = "Fleet-Level-Before"
 	trailerReshape  = "Fleet-Reshape"
 	trailerBefore   = "Fleet-Before"
+	trailerSkipped  = "Fleet-Skipped-Waves"
+	trailerReverted = "Fleet-Image-Reverted"
+	trailerCapacity = "Fleet-Capacity"
 )
 
 // Values of Trailers.End. Releases up to 0.3.0 treat every value except done as reverted.
@@ -34,22 +37,41 @@ const (
 	causeWithdrawn = "withdrawn"
 )
 
+// Values of Trailers.Capacity.
+const (
+	capacityOnly = "only" // the commit's fleet file asks for nothing else, so it is the one that runs
+	capacityPart = "part" // the rest of the fleet file is not rolled out by this commit
+)
+
 // Trailers end the message of a rollout's commit. They are the only record of a rollout.
 type Trailers struct {
-	Rollout        string // empty: there are no trailers
+	Rollout        string // empty: the commit belongs to no rollout
 	Title, Version string
-	Wave, Waves    int      // Wave counts from 0
+	Wave, Waves    int      // of those that are not skipped; Wave counts from 0, and 0 begins a record
+	Skipped        []int    // Record.Skipped
 	Clusters       []string // if the commit moves only a part of the wave
 	End            string   // set instead of a wave
 	Cause          string   // with End, unless the version is healthy
 	Level          int      // Record.Level; set for the first wave
 	Reshapes       bool     // Record.Reshapes
 	Before         string   // Moved.Before
+	ImageReverted  bool     // Record.ImageReverted; set for the first commit of a rollback
+
+	Capacity string // set instead of all the others, for a commit that raises the capacity
 }
 
 func (t Trailers) rollsBack() bool { return t.End != "" && t.End != endDone }
 
 func (t Trailers) text() string {
+	if t.Capacity != "" {
+		return trailerCapacity + ": " + t.Capacity
+	}
+
+	var skipped []string
+	for _, wave := range t.Skipped {
+		skipped = append(skipped, strconv.Itoa(wave+1))
+	}
+
 	var lines []string
 	add := func(when bool, key, value string) {
 		if when && t.Rollout != "" {
@@ -61,10 +83,12 @@ func (t Trailers) text() string {
 	add(true, trailerTitle, t.Title)
 	add(true, trailerVersion, t.Version)
 	add(t.End == "", trailerWave, fmt.Sprintf("%d/%d", t.Wave+1, t.Waves))
+	add(len(skipped) > 0, trailerSkipped, strings.Join(skipped, " "))
 	add(len(t.Clusters) > 0, trailerClusters, strings.Join(t.Clusters, " "))
 	add(t.End != "", trailerEnd, t.End)
 	add(t.Cause != "", trailerCause, t.Cause)
 	add(t.Before != "", trailerBefore, t.Before)
+	add(t.ImageReverted, trailerReverted, "true")
 	add(t.Reshapes, trailerReshape, "true")
 	add(t.Level > 0, trailerLevel, strconv.Itoa(t.Level))
 	return strings.Join(lines, "\n")
@@ -87,8 +111,11 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 		key, value, _ := strings.Cut(line, ":")
 		values[key] = strings.TrimSpace(value)
 	}
-	if last == 0 || values[trailerRollout] == "" {
+	if last == 0 {
 		return t, "", nil
+	}
+	if values[trailerRollout] == "" {
+		return Trailers{Capacity: values[trailerCapacity]}, "", nil
 	}
 
 	t = Trailers{
@@ -100,6 +127,8 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 		Cause:    values[trailerCause],
 		Before:   values[trailerBefore],
 		Reshapes: values[trailerReshape] != "",
+
+		ImageReverted: values[trailerReverted] != "",
 	}
 
 	if wave := values[trailerWave]; t.End == "" {
@@ -107,6 +136,14 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 			return t, "", fmt.Errorf("wave %q: want a value such as 1/3", wave)
 		}
 		t.Wave--
+	}
+
+	for field := range strings.FieldsSeq(values[trailerSkipped]) {
+		wave, err := strconv.Atoi(field)
+		if err != nil || wave < 1 {
+			return t, "", fmt.Errorf("skipped waves %q: want numbers such as 1 2", values[trailerSkipped])
+		}
+		t.Skipped = append(t.Skipped, wave-1)
 	}
 
 	if level := values[trailerLevel]; level != "" {

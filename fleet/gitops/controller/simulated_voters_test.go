@@ -1,4 +1,4 @@
-package rollout
+package controller
 
 import (
 	"context"
@@ -8,25 +8,22 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/quorum"
 )
 
-// onDelete ends the file of a core whose pods are replaced only when they are deleted.
-const onDelete = " on delete"
-
 type simulatedVoter struct {
-	name, runs string
-	starting   int // ticks
-	dead       bool
+	name     string
+	image    int
+	broken   bool // its image does not start here
+	starting int  // ticks
+	dead     bool
 }
 
-func (v *simulatedVoter) down() bool {
-	_, fault, bad := strings.Cut(v.runs, "core@")
-	return v.dead || v.starting > 0 || bad && strings.HasPrefix(v.name, fault)
-}
+func (v *simulatedVoter) down() bool { return v.dead || v.starting > 0 || v.broken }
 
 // addVoters gives a cluster two more voters, and perhaps a shard of its own.
 func (s *simulation) addVoters(c *simulatedCluster) {
 	names := []string{c.name + "-0", c.name + "-1", c.name + "-2"}
 	for _, name := range names[1:] {
-		c.voters, s.shards[0].Voters = append(c.voters, &simulatedVoter{name: name, runs: s.image}), append(s.shards[0].Voters, name)
+		c.voters = append(c.voters, &simulatedVoter{name: name})
+		s.shards[0].Voters = append(s.shards[0].Voters, name)
 	}
 	if s.chance(2) {
 		s.shards = append(s.shards, quorum.Shard{ID: 2, Voters: names})
@@ -41,7 +38,7 @@ func (s *simulation) allVoters() (all []*simulatedVoter) {
 }
 
 func (c *simulatedCluster) updating() bool {
-	return !strings.HasSuffix(c.core.runs, onDelete) && slices.ContainsFunc(c.voters, func(v *simulatedVoter) bool { return v.runs != c.core.runs })
+	return !c.template.onDelete && slices.ContainsFunc(c.voters, func(v *simulatedVoter) bool { return v.image != c.template.image })
 }
 
 // updateVoters plays the StatefulSet controller and the admission policy. It reports whether Flux calls core ready.
@@ -49,14 +46,14 @@ func (s *simulation) updateVoters(c *simulatedCluster) bool {
 	for _, v := range c.voters {
 		v.starting = max(v.starting-1, 0)
 	}
-	if strings.HasSuffix(c.core.runs, onDelete) {
+	if c.template.onDelete {
 		return true
 	}
 	for _, v := range slices.Backward(c.voters) {
-		if v.runs != c.core.runs && (v.down() || !slices.ContainsFunc(c.voters, (*simulatedVoter).down)) {
+		if v.image != c.template.image && (v.down() || !slices.ContainsFunc(c.voters, (*simulatedVoter).down)) {
 			s.replace(c, v)
 		}
-		if v.runs != c.core.runs || v.down() {
+		if v.image != c.template.image || v.down() {
 			return false
 		}
 	}
@@ -65,7 +62,11 @@ func (s *simulation) updateVoters(c *simulatedCluster) bool {
 
 func (s *simulation) replace(c *simulatedCluster, v *simulatedVoter) {
 	voted := !v.down()
-	v.runs, v.starting = strings.TrimSuffix(c.core.runs, onDelete), 1+s.random.IntN(2)
+	place, breaksCore := strings.CutPrefix(s.faults[c.template.image], "core@")
+	v.image = c.template.image
+	v.broken = breaksCore && strings.HasPrefix(v.name, place)
+	v.starting = 1 + s.random.IntN(2)
+
 	for _, shard := range s.shards {
 		up := slices.DeleteFunc(s.allVoters(), func(o *simulatedVoter) bool { return o.down() || !slices.Contains(shard.Voters, o.name) })
 		if voted && slices.Contains(shard.Voters, v.name) && len(shard.Voters) >= 2*len(up) {
@@ -79,14 +80,16 @@ func (s *simulation) voters(_ context.Context, now, target map[string][]byte) (s
 		state.Shards = s.shards
 	}
 	for _, c := range s.clusters {
-		file := partFile(c.name, "core")
+		current := readCoreTemplate(now[c.file("core/objects.yaml")])
+		next := readCoreTemplate(target[c.file("core/objects.yaml")])
 		for _, pod := range c.voters {
-			v := quorum.Voter{Name: pod.name, Group: c.name, Health: quorum.Up, Restarts: string(target[file]) != pod.runs, Listed: !c.unreachable}
+			v := quorum.Voter{Name: pod.name, Group: c.name, Health: quorum.Up, Restarts: next.image != pod.image, Listed: !c.unreachable}
 			if pod.down() {
 				v.Health = quorum.Down
 			}
 			if c.unreachable {
-				v.Health, v.Restarts = quorum.Unknown, string(target[file]) != string(now[file])
+				v.Health = quorum.Unknown
+				v.Restarts = next != current
 			}
 			state.Voters = append(state.Voters, v)
 		}
@@ -94,21 +97,19 @@ func (s *simulation) voters(_ context.Context, now, target map[string][]byte) (s
 	return state
 }
 
-func (*simulation) Keep(_, _ map[string][]byte) (map[string][]byte, error) {
-	return map[string][]byte{}, nil
+// simulatedPods edits files like the real ones, but deletes the pods of a simulation.
+type simulatedPods struct {
+	fleetPods
+	s *simulation
 }
 
-func (*simulation) Hold(dir string, restored, _ map[string][]byte) (map[string][]byte, error) {
-	name := dir + "/objects.yaml"
-	return map[string][]byte{name: []byte(string(restored[name]) + onDelete)}, nil
-}
-
-func (s *simulation) Delete(_ context.Context, voter quorum.Voter) error {
+func (p simulatedPods) Delete(_ context.Context, voter quorum.Voter) error {
+	s := p.s
 	s.Log("delete", voter.Name)
-	c := s.clusters[slices.IndexFunc(s.clusters, func(c *simulatedCluster) bool { return c.name == voter.Group })]
+	c := s.cluster(voter.Group)
 	v := c.voters[slices.IndexFunc(c.voters, func(v *simulatedVoter) bool { return v.name == voter.Name })]
-	if !v.down() || !strings.HasSuffix(c.core.runs, onDelete) {
-		s.Fatalf("%+v is deleted while its template is %q", v, c.core.runs)
+	if !v.down() || !c.template.onDelete {
+		s.Fatalf("%+v is deleted while its template is %+v", v, c.template)
 	}
 	s.replace(c, v)
 	return nil

@@ -1,0 +1,465 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/change"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+// The indexes of the clusters in draft.bounds.
+const (
+	eu = iota
+	us
+	ap
+)
+
+// onBranches runs a story with one branch and with two. d is the fleet file that runs at its start.
+func onBranches(t *testing.T, story func(s *simulation, d draft)) {
+	t.Helper()
+	for _, branch := range []string{"main", "rendered"} {
+		t.Run(branch, func(t *testing.T) { onBranch(t, branch, story) })
+	}
+}
+
+func onBranch(t *testing.T, branch string, story func(s *simulation, d draft)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulation(t, 1, branch)
+		s.start(firstDraft())
+		story(s, firstDraft())
+	})
+}
+
+// until ticks until the controller waits for something.
+func (s *simulation) until(text string) {
+	s.Helper()
+	for range 100 {
+		if s.tick(); strings.Contains(s.waits, text) {
+			return
+		}
+	}
+	s.Fatalf("the controller never says %q, but %q, %v", text, s.waits, s.err)
+}
+
+// roll merges a fleet file, and returns the subjects of the commits that follow.
+func (s *simulation) roll(d draft) string {
+	s.Helper()
+	before := len(s.model.subjects)
+	s.merge(d)
+	s.rest()
+	return strings.Join(s.model.subjects[before:], "\n")
+}
+
+func (s *simulation) plan(d draft) *change.Plan {
+	s.Helper()
+	f, err := spec.Parse(rollout.FleetFile, s.fleetFile(d))
+	s.check(err)
+	survey, err := s.access().Survey(s.openRepo(), f)
+	s.check(err)
+	plan, err := survey.MakePlan(s.Context())
+	s.check(err)
+	return plan
+}
+
+func (s *simulation) wantSteps(d draft, want ...string) {
+	s.Helper()
+	var got []string
+	for _, step := range s.plan(d).Steps {
+		got = append(got, step.Do)
+	}
+	if !slices.Equal(got, want) {
+		s.Errorf("got the steps %q, want %q", got, want)
+	}
+}
+
+func (s *simulation) wantEverywhere(want service) {
+	s.Helper()
+	for _, c := range s.clusters {
+		if c.runs != want.in(c.name) {
+			s.Fatalf("%s runs %+v, want %+v; the controller says: %v", c.name, c.runs, want, s.err)
+		}
+	}
+}
+
+func (s *simulation) wantMax(cluster, want int) {
+	s.Helper()
+	if got := s.folder(s.head(), s.clusters[cluster]).bounds.max; got != want {
+		s.Errorf("%s may have %d edges, want %d", s.clusters[cluster].name, got, want)
+	}
+}
+
+func (s *simulation) wantText(text, want string) {
+	s.Helper()
+	if !strings.Contains(text, want) {
+		s.Errorf("got %q, want a text with %q", text, want)
+	}
+}
+
+func (s *simulation) wantNoWave(subjects string) {
+	s.Helper()
+	if strings.Contains(subjects, "for wave") {
+		s.Errorf("got the commits %q, want no wave", subjects)
+	}
+}
+
+// rollBackByHand runs barrage fleet rollback.
+func (s *simulation) rollBackByHand() {
+	s.Helper()
+	f, err := spec.Parse(rollout.FleetFile, s.fleetFile(s.wanted()))
+	s.check(err)
+	back := &Rollback{Access: s.access(), Progressf: func(string, ...any) {}}
+	s.whileCommandRuns = true
+	_, err = back.Run(s.Context(), s.openRepo(), f, "it garbles emoji")
+	s.whileCommandRuns = false
+	s.check(err)
+}
+
+func TestWavesWithoutChangesAreSkipped(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.local = 1
+		s.wantSteps(d, "wave 3: update ap-1, and soak for 1m0s")
+
+		s.merge(d)
+		s.until("wave 3 is healthy; soaking")
+		s.restart()
+		s.rest()
+
+		if want := []string{"fleet: 1.0.0 for wave 3 of 3 (ap-1)", "fleet: 1.0.0 runs everywhere and is healthy"}; !slices.Equal(s.model.subjects, want) {
+			s.Errorf("got the commits %q, want %q", s.model.subjects, want)
+		}
+
+		// Release 0.4.0 finds a rollout only by a commit of its first wave, and needs the names of its clusters.
+		records, _ := s.watcher.Repo.Rollouts()
+		commit, err := s.remote.Clone.Read(records[0].Moved[0].Commit)
+		s.check(err)
+		s.wantText(commit.Message, "\nFleet-Wave: 1/1\n")
+		s.wantText(commit.Message, "\nFleet-Clusters: ap-1")
+	})
+}
+
+func TestCapacityNeedsNoWave(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranches(t, func(s *simulation, d draft) {
+		d.bounds[ap] = bounds{25, 40}
+		d.event = 5000
+		s.wantSteps(d, "at once: raise the capacity (ap-1: min 25, max 40, announced events; eu-1: announced events; us-1: announced events)")
+
+		if got, want := s.roll(d), "fleet: raise the capacity of ap-1, eu-1, us-1"; got != want {
+			s.Errorf("got the commits %q, want %q", got, want)
+		}
+		if plan := s.plan(d); len(plan.Keys)+len(plan.Steps) > 0 {
+			s.Errorf("the plan afterwards is not empty: %q", plan.Lines())
+		}
+	})
+}
+
+func TestLowerBoundsAndPatchesNeedWaves(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.bounds[us].max = 10
+		if got, want := s.roll(d), "fleet: 1.0.0 for wave 2 of 3 (us-1)\nfleet: 1.0.0 runs everywhere and is healthy"; got != want {
+			s.Errorf("a lower bound: got the commits %q, want %q", got, want)
+		}
+
+		for _, patched := range []int{50, 5, 0} {
+			d.more = ""
+			if patched > 0 {
+				d.more = fmt.Sprintf("patches: [{target: {kind: HorizontalPodAutoscaler}, patch: [{op: replace, path: /spec/maxReplicas, value: %d}]}]\n", patched)
+			}
+			d.bounds[eu].max++
+
+			if got := s.roll(d); strings.Contains(got, "capacity") || !strings.Contains(got, "for wave 3") {
+				s.Errorf("a patch with %d: got the commits %q, want only waves", patched, got)
+			}
+		}
+	})
+}
+
+func TestRaiseDoesNotDisturbSoak(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		s.soak = 10 * time.Minute
+		d.image = s.newImage("")
+		s.merge(d)
+		s.until("wave 1 is healthy; soaking")
+		soaking := s.waits
+
+		d.bounds[eu].max = 30
+		d.bounds[ap].max = 40
+		s.merge(d)
+		for range 10 {
+			s.tick()
+		}
+		s.wantMax(eu, 30)
+		s.wantMax(ap, 40)
+		s.wantText(s.waits, soaking) // it has the time at which the soak ends
+
+		// Another process recognises the rollout too.
+		s.restart()
+		s.rest()
+		s.wantEverywhere(d.service)
+		if records, _ := s.watcher.Repo.Rollouts(); len(records) != 1 {
+			s.Errorf("got %d rollouts, want 1", len(records))
+		}
+	})
+}
+
+func TestRaiseOutlastsFailedVersion(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranches(t, func(s *simulation, d draft) {
+		d.image = s.newImage("gate@us-1")
+		d.bounds[ap].max = 30
+		s.merge(d)
+		s.until("wave 1 is healthy; soaking")
+
+		d.bounds[eu].max = 40
+		s.merge(d)
+		s.until("rolling back")
+
+		d.bounds[us].max = 50
+		d.event = 5000
+		s.merge(d)
+		s.rest()
+
+		d.bounds[eu].min = 10
+		s.wantNoWave(s.roll(d))
+		s.wantEverywhere(service{})
+		s.checkCapacity(d)
+	})
+}
+
+// With one branch, a rollback reverts the fleet file, which would then ask for the old bound.
+func TestRollbackKeepsRaiseOfSameMerge(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "main", func(s *simulation, d draft) {
+		d.image = s.newImage("edge@eu-1")
+		d.bounds[eu].max = 30
+		s.roll(d)
+
+		s.wantEverywhere(service{})
+		s.wantMax(eu, 30)
+	})
+}
+
+func TestPauseStopsRaise(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		_, err := s.openRepo().Pause(s.Context(), "a repair by hand")
+		s.check(err)
+		d.bounds[ap].max = 40
+		s.merge(d)
+		s.until("paused")
+		s.wantMax(ap, 20)
+
+		_, err = s.openRepo().Resume(s.Context())
+		s.check(err)
+		s.tick()
+		s.wantMax(ap, 40)
+	})
+}
+
+func TestReturnIsRollback(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranches(t, func(s *simulation, d draft) {
+		s.upgrades = true // with two branches, the new controller renders again in a second rollout
+		d.image = s.newImage("")
+		s.roll(d)
+		d.bounds[ap].max = 40
+		s.roll(d)
+
+		d.image = 0
+		s.wantSteps(d, "roll back 1.0.1 from eu-1, us-1, ap-1, without soaks")
+		before := len(s.model.subjects)
+		s.merge(d)
+		s.tick()
+		for _, c := range s.clusters {
+			if got := s.folder(s.head(), c).edge.image; got != 0 {
+				s.Errorf("after one step, the edges of %s have image %d, want 0", c.name, got)
+			}
+		}
+
+		d.bounds[eu].max = 30
+		s.roll(d)
+		s.wantNoWave(strings.Join(s.model.subjects[before:], "\n"))
+		s.wantEverywhere(service{})
+		s.checkCapacity(d)
+
+		// Image automation writes the newest image again.
+		d.image = 1
+		s.wantNoWave(s.roll(d))
+	})
+}
+
+func TestReturnWaitsForQuorum(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		s.roll(d)
+
+		s.clusters[ap].voters[0].dead = true
+		s.merge(firstDraft())
+		s.until("the core nodes of")
+		for range 20 {
+			s.tick()
+		}
+		if got := s.clusters[eu].voters[0].image; got != 1 {
+			s.Errorf("the voter of eu-1 has image %d, want 1", got)
+		}
+
+		s.clusters[ap].voters[0].dead = false
+		s.rest()
+		s.wantEverywhere(service{})
+	})
+}
+
+func TestReturnBelowLevelIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		s.levels = rollout.Levels{Used: 4, Understood: 4}
+		d.image = s.newImage("")
+		s.roll(d)
+		s.levels = rollout.Levels{Used: 5, Understood: 5}
+
+		s.wantText(s.plan(firstDraft()).Refused.Error(), "core nodes use level 5")
+		if got := s.roll(firstDraft()); got != "" || !errors.Is(s.err, rollout.ErrLevel) {
+			s.Errorf("got the commits %q and the error %v, want only %v", got, s.err, rollout.ErrLevel)
+		}
+	})
+}
+
+func TestReturnAcrossReshapingIsNoRollback(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		s.roll(d)
+
+		s.remote.Pushed = func(_, _, _ string) error { return nil }
+		repo := s.openRepo()
+		for _, last := range []bool{false, true} {
+			_, err := repo.CommitStep(s.Context(), rollout.Change{Subject: "a step", Trailers: rollout.Trailers{Title: titleMembers}}, last, time.Now())
+			s.check(err)
+		}
+
+		s.wantText(s.plan(firstDraft()).Steps[0].Do, "wave 1: update eu-1")
+	})
+}
+
+func TestFailedImageStaysOut(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for name, fail := range map[string]func(*simulation, draft){
+		"by the gate": func(s *simulation, d draft) {
+			s.faults[d.image] = "gate@eu-1"
+			s.roll(d)
+			s.faults[d.image] = ""
+		},
+		"by hand": func(s *simulation, d draft) {
+			s.roll(d)
+			s.rollBackByHand()
+		},
+		"by a revert during its rollout": func(s *simulation, d draft) {
+			s.merge(d)
+			s.until("soaking")
+			s.roll(firstDraft())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBranches(t, func(s *simulation, d draft) {
+				d.image = s.newImage("")
+				fail(s, d)
+
+				d.origin = 1
+				s.wantText(s.plan(d).Refused.Error(), "version.digest: the image 1.0.1 stays out")
+				s.wantNoWave(s.roll(d))
+				s.wantText(fmt.Sprint(s.err), "raise version.attempt")
+
+				d.attempt++
+				s.roll(d)
+				s.wantEverywhere(d.service)
+			})
+		})
+	}
+}
+
+func TestAgainRetriesImageOnce(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("edge@eu-1")
+		s.roll(d)
+
+		d.origin = 1
+		s.merge(d)
+		s.restart()
+		s.watcher.Options.Again = true
+		s.rest()
+		if records, _ := s.watcher.Repo.Rollouts(); len(records) != 2 {
+			s.Errorf("got %d rollouts, want 2", len(records))
+		}
+
+		// The second failure had a companion, but the first had none.
+		d.origin = 0
+		s.wantNoWave(s.roll(d))
+	})
+}
+
+func TestCompanionOfBadSettingIsNotBarred(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranches(t, func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		d.lockout = true
+		s.roll(d)
+		s.wantEverywhere(service{})
+
+		d.origin = 1
+		s.wantNoWave(s.roll(d))
+
+		d.lockout = false
+		s.roll(d)
+		s.wantEverywhere(d.service)
+	})
+}
+
+func TestRunningImageIsNotBarred(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.lockout = true
+		s.roll(d)
+		d.bounds[ap].max = 40
+		s.wantNoWave(s.roll(d))
+
+		d.lockout = false
+		d.origin = 1
+		s.roll(d)
+		s.wantEverywhere(d.service)
+	})
+}
+
+// With one branch, the rollback reverts the setting, so the commit of image automation looks like a repair.
+func TestImageAutomationDoesNotRetry(t *testing.T) {
+	need.Tier(t, need.Slow)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulation(t, 1, "main")
+		d := firstDraft()
+		d.fluxImages = true
+		s.start(d)
+
+		d.image = s.newImage("")
+		d.origin = 1
+		s.roll(d)
+		s.rollBackByHand()
+
+		rewritten := s.wanted()
+		rewritten.image = d.image
+		s.wantNoWave(s.roll(rewritten))
+		s.wantEverywhere(service{})
+	})
+}

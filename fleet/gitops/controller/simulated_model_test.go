@@ -1,0 +1,234 @@
+package controller
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A try is a service with the value of version.attempt.
+type try struct {
+	service
+	attempt int
+}
+
+// A model is what a simulation remembers to judge the controller's commits.
+type model struct {
+	healthy []try        // the services that have run everywhere and were not rolled back, the oldest first
+	failed  map[try]bool // with the bounds that ran before
+	barred  map[int]int  // the attempt at which an image has failed alone or was reverted
+	undone  map[int]bool // the images of the rollouts that were rolled back
+
+	current      *modelRollout // the rollout whose waves are moving; nil if there is none
+	lostResponse bool          // of a push in this step
+	subjects     []string      // of the controller's commits
+}
+
+type modelRollout struct {
+	draft   draft
+	base    string
+	release int
+	lowers  bool                // a bound
+	moved   []*simulatedCluster // in order
+}
+
+var (
+	wavePattern  = regexp.MustCompile(` for wave \d of 3 \((.*)\)$`)
+	beginPattern = regexp.MustCompile(`^fleet: begin to roll back `)
+)
+
+// checkCommit checks a commit of the controller, and sometimes loses the response to its push.
+func (s *simulation) checkCommit(branch, before, after string) error {
+	commit, err := s.remote.Clone.Read(after)
+	s.check(err)
+	if commit.Message == "merge" {
+		return nil
+	}
+	subject, _, _ := strings.Cut(commit.Message, "\n")
+	s.Log(subject)
+	s.model.subjects = append(s.model.subjects, subject)
+
+	// With one branch, the commit may have changed the fleet file.
+	wanted := s.wanted()
+	if s.branch == "main" {
+		wanted = s.draftAt(before)
+	}
+
+	switch {
+	case branch != s.branch && !strings.Contains(subject, "rollouts are"):
+		s.Fatal("the controller writes to", branch)
+	case branch != s.branch:
+		return nil
+	case strings.Contains(subject, "raise the capacity"):
+		s.checkRaise(before, after)
+	case wavePattern.MatchString(subject):
+		s.checkWave(wanted, strings.Split(wavePattern.FindStringSubmatch(subject)[1], ", "), before, after)
+	case strings.HasSuffix(subject, "is healthy"):
+		s.checkDone(wanted, after)
+	case strings.Contains(commit.Message, "Fleet-End:"):
+		s.checkRollback(wanted, commit.Message, before, after)
+	}
+
+	for i, c := range s.clusters {
+		old, now := s.folder(before, c).bounds, s.folder(after, c).bounds
+		keeps := now.min >= min(old.min, wanted.bounds[i].min) && now.max >= min(old.max, wanted.bounds[i].max)
+		if !keeps && wanted.more == "" {
+			s.Fatalf("%s goes from %v to %v edges, but Git asks for %v", c.name, old, now, wanted.bounds[i])
+		}
+	}
+
+	if !s.calm && s.chance(10) {
+		s.model.lostResponse = true
+		return errors.New("the response was lost")
+	}
+	return nil
+}
+
+func (s *simulation) checkCapacity(wanted draft) {
+	for i, c := range s.clusters {
+		files := s.folder(s.head(), c)
+		if files.bounds.min < wanted.bounds[i].min || files.bounds.max < wanted.bounds[i].max || files.event != wanted.event {
+			s.Fatalf("%s has %v edges and the event %d, want %v and %d", c.name, files.bounds, files.event, wanted.bounds[i], wanted.event)
+		}
+	}
+}
+
+// checkRaise checks that nothing but a raise goes without waves.
+func (s *simulation) checkRaise(before, after string) {
+	for _, c := range s.clusters {
+		want, got := s.folder(before, c), s.folder(after, c)
+		want.bounds = bounds{max(want.bounds.min, got.bounds.min), max(want.bounds.max, got.bounds.max)}
+		want.event = got.event
+		if got != want {
+			s.Fatalf("a raise gives %s %+v, want %+v", c.name, got, want)
+		}
+	}
+}
+
+func (s *simulation) checkWave(wanted draft, names []string, before, after string) {
+	m := &s.model
+	if m.current == nil {
+		m.current = &modelRollout{draft: wanted, base: before, release: s.release}
+		for i, c := range s.clusters {
+			old := s.folder(before, c).bounds
+			m.current.lowers = m.current.lowers || wanted.bounds[i].min < old.min || wanted.bounds[i].max < old.max
+		}
+
+		failedAt, barred := m.barred[wanted.image]
+		n := len(m.healthy)
+		switch {
+		case s.watcher.Options.Again:
+		case m.failed[try{wanted.service, wanted.attempt}]:
+			s.Fatalf("%+v has failed", wanted)
+		case barred && wanted.attempt <= failedAt && wanted.image != m.healthy[n-1].image:
+			s.Fatalf("image %d comes back", wanted.image)
+		case n > 1 && m.healthy[n-2].service == wanted.service && wanted.more == "" && s.levels.Used == 0:
+			s.Fatalf("the return to %+v goes through waves", wanted.service)
+		}
+	}
+	s.checkPromotion(wanted)
+
+	waveChanges := false
+	region := names[0][:2]
+	for i, c := range s.clusters {
+		files := s.folder(after, c)
+		switch {
+		case slices.Contains(names, c.name) && files.edge != wanted.in(c.name):
+			s.Fatalf("%s gets %+v, but Git asks for %+v", c.name, files.edge, wanted)
+		case c.region() == region:
+			old := s.folder(m.current.base, c)
+			waveChanges = waveChanges || old.edge != wanted.in(c.name) || old.release != s.release || old.bounds != wanted.bounds[i] || wanted.more != ""
+		case slices.Contains(m.current.moved, c) && !s.runs(c, after):
+			s.Fatalf("%s does not run it well: %+v", c.name, c)
+		case strings.Index("eu us ap", c.region()) < strings.Index("eu us ap", region) && files.edge != wanted.in(c.name):
+			s.Fatalf("%s was left out", c.name)
+		}
+		if slices.Contains(names, c.name) {
+			m.current.moved = append(m.current.moved, c)
+		}
+	}
+	if !waveChanges {
+		s.Fatalf("nothing changes in %s", region)
+	}
+}
+
+// checkPromotion checks that Git still asks for the rollout that goes forward.
+func (s *simulation) checkPromotion(wanted draft) {
+	if d := s.model.current.draft; wanted.invalid || wanted.service != d.service || wanted.attempt != d.attempt {
+		s.Fatalf("%+v goes forward, but Git asks for %+v", d, wanted)
+	}
+}
+
+func (s *simulation) checkDone(wanted draft, after string) {
+	m := &s.model
+	s.checkPromotion(wanted)
+	for _, c := range s.clusters {
+		if s.folder(after, c).edge != wanted.in(c.name) || slices.Contains(m.current.moved, c) && !s.runs(c, after) {
+			s.Fatalf("%s does not run it well: %+v", c.name, c)
+		}
+	}
+
+	if m.healthy[len(m.healthy)-1].service != wanted.service {
+		m.healthy = append(m.healthy, try{wanted.service, wanted.attempt})
+	}
+	delete(m.barred, wanted.image)
+	m.current = nil
+}
+
+func (s *simulation) checkRollback(wanted draft, message, before, after string) {
+	m := &s.model
+	if beginPattern.MatchString(message) {
+		s.beginRollback(wanted, strings.Contains(message, "Fleet-Cause: failed"), before)
+	}
+
+	healthy := m.healthy[len(m.healthy)-1].service
+	for _, c := range s.clusters {
+		old, now := s.folder(before, c), s.folder(after, c)
+		switch {
+		case now.edge != healthy.in(c.name) || now.core.image != old.core.image && now.core.image != healthy.image:
+			s.Fatalf("the rollback gives %s %+v, want %+v", c.name, now, healthy)
+		case now.event != old.event:
+			s.Fatalf("the rollback changes the events of %s", c.name)
+		case strings.Contains(message, "Fleet-End: reverted") && strings.Contains(strings.SplitN(message, "\n", 2)[0], c.name) && !s.runs(c, after):
+			s.Fatalf("%s does not run the old version: %+v", c.name, c)
+		}
+	}
+}
+
+// beginRollback checks the reason for a rollback, and notes what must stay out from now on.
+func (s *simulation) beginRollback(wanted draft, failed bool, before string) {
+	m := &s.model
+	undone := m.current
+	m.current = nil
+	if undone == nil { // it has finished
+		last := m.healthy[len(m.healthy)-1]
+		undone = &modelRollout{draft: draft{service: last.service, attempt: last.attempt}, release: s.release}
+		m.healthy = m.healthy[:len(m.healthy)-1]
+		if !failed && wanted.service != m.healthy[len(m.healthy)-1].service {
+			s.Fatalf("a finished rollout is undone, but Git asks for %+v", wanted)
+		}
+	}
+
+	d := undone.draft
+	m.undone[d.image] = true
+	healthy := m.healthy[len(m.healthy)-1].service
+	onlyImage := healthy
+	onlyImage.image = d.image
+	newImage := d.image != healthy.image
+
+	if failed && !undone.lowers && d.service != healthy {
+		m.failed[try{d.service, d.attempt}] = true
+	}
+	if newImage && (failed && d.service == onlyImage && !undone.lowers || !failed && wanted.image == healthy.image && !wanted.invalid) {
+		m.barred[d.image] = d.attempt
+	}
+
+	stillWanted := wanted.service == d.service && wanted.attempt == d.attempt && wanted.more == d.more
+	for i := range s.clusters {
+		stillWanted = stillWanted && wanted.bounds[i].min >= d.bounds[i].min && wanted.bounds[i].max >= d.bounds[i].max
+	}
+	if !failed && stillWanted && undone.release == s.release {
+		s.Fatalf("%+v is withdrawn at %s, although Git asks for it", d, before)
+	}
+}
