@@ -209,14 +209,15 @@ func TestBootstrapWithSignersRefusesUnsignedMerge(t *testing.T) {
 	allowed := gittest.Write(t, t.TempDir(), "allowed", "* "+s.secret("us-1/flux-system/fleet-signers", "fleet.sshpub"))
 	gittest.Git(t, s.remote, "-c", "gpg.ssh.allowedSignersFile="+allowed, "verify-commit", "rendered", "main")
 
-	s.edit(good, next)
+	rendered := gittest.Git(t, s.remote, "rev-parse", "rendered")
+	s.edit("drain: 20s", "drain: 21s")
 	s.merge()
 	out := &strings.Builder{}
 	await.True(t, "the controller's refusal", func() bool {
 		_ = Command().Run(t.Context(), []string{"status", s.file, "--kubeconfig", s.kubeconfig, "--skip-endpoints"}, out, out) // only its output counts
 		return strings.Contains(out.String(), "unsigned changes")
 	})
-	wantText(t, s.show("rendered", "clusters/eu/eu-1/edge/objects.yaml"), good)
+	wantEqual(t, "the clusters' branch", gittest.Git(t, s.remote, "rev-parse", "rendered"), rendered)
 }
 
 func TestBootstrapWaitsForControllersOwnView(t *testing.T) {
@@ -395,4 +396,22 @@ func TestBootstrapAdoptsFleetWithOneBranch(t *testing.T) {
 			t.Errorf("%s was written", write)
 		}
 	}
+
+	// An earlier release renders other files, and its controller writes no report. Neither starts a rollout.
+	s.stopController()
+	gittest.Git(t, s.work, "fetch", "--quiet")
+	gittest.Git(t, s.work, "checkout", "--quiet", "rendered")
+	const edges = "clusters/us/us-1/edge/objects.yaml"
+	gittest.Write(t, s.work, edges, "# an earlier release\n"+s.show("rendered", edges))
+	gittest.Git(t, s.work, append(signed, "commit", "--quiet", "--all", "-m", "another rendering")...)
+	gittest.Git(t, s.work, "push", "--quiet")
+	s.change(func() {
+		s.addPod("eu-1", "older-controller", "controller")
+		s.objects["eu-1/barrage/leases/controller"] = fields{
+			"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": fields{"holderIdentity": "older-controller", "renewTime": time.Now().Add(time.Hour).Format(time.RFC3339)},
+		}
+	})
+	before := s.state()
+	wantText(t, s.mustBootstrap(), "no steps")
+	wantEqual(t, "state", s.state(), before)
 }

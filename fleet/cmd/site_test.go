@@ -162,8 +162,16 @@ var servedKinds = strings.Fields(`Namespace Service ServiceAccount ConfigMap Sec
 
 // serveAPI serves paths such as /eu-1/apis/apps/v1/namespaces/barrage/deployments/edge.
 func (s *site) serveAPI(w http.ResponseWriter, r *http.Request) {
+	if strings.HasSuffix(r.URL.Path, "/older-controller/portforward") {
+		observetest.Forward(w, r, func(page io.Writer) {
+			for _, cluster := range siteClusters {
+				fmt.Fprintf(page, "barrage_fleet_cluster_known{cluster=%q,region=%q} 1\n", cluster, cluster[:2])
+			}
+		})
+		return
+	}
 	if pod, ok := strings.CutSuffix(r.URL.Path, "/portforward"); ok {
-		to, _ := s.cores.routes.Load(path.Base(pod)) // only core nodes have pods
+		to, _ := s.cores.routes.Load(path.Base(pod)) // the other pods are core nodes
 		observetest.ForwardTo(w, r, to.(string))
 		return
 	}
@@ -285,11 +293,14 @@ func (s *site) reconcile(ctx context.Context, cluster string) {
 		source["status"] = fields{"conditions": []any{fields{"type": "Ready", "status": "False", "message": "authentication required"}}}
 		return
 	}
-	if commit == s.applied[cluster] {
+	if commit == "" || commit == s.applied[cluster] {
 		return
 	}
 
 	s.applied[cluster] = commit
+	maps.DeleteFunc(s.objects, func(key string, _ fields) bool {
+		return strings.HasPrefix(key, cluster+"/flux-system/kustomizations/barrage-")
+	})
 	_, err := s.flux.Fetch(context.WithoutCancel(ctx), branch)
 	files, filesErr := s.flux.Files(commit, "clusters/"+cluster[:2]+"/"+cluster)
 	if err := cmp.Or(err, filesErr); err != nil {
@@ -349,10 +360,15 @@ func (s *site) startCore(cluster string, objects []byte) {
 
 	if name := set.Name + "-0"; set.Name != "" && s.cores.pods[name] == nil {
 		s.cores.start(name, set, settings.Data["core.yaml"])
-		s.objects[cluster+"/barrage/pods/"+name] = fields{
-			"metadata": fields{"name": name, "labels": fields{"app.kubernetes.io/name": "core"}},
-			"status":   fields{"podIP": "127.0.0.1", "conditions": []any{fields{"type": "Ready", "status": "True"}}},
-		}
+		s.addPod(cluster, name, "core")
+	}
+}
+
+// addPod adds a ready pod. The caller holds s.mu.
+func (s *site) addPod(cluster, name, app string) {
+	s.objects[cluster+"/barrage/pods/"+name] = fields{
+		"metadata": fields{"name": name, "labels": fields{"app.kubernetes.io/name": app}},
+		"status":   fields{"podIP": "127.0.0.1", "conditions": []any{fields{"type": "Ready", "status": "True"}}},
 	}
 }
 

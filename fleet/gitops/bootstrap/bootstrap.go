@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
@@ -130,6 +131,11 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 
 	if err := p.fill(ctx, file, keys, repo, logins); err != nil {
 		return nil, err
+	}
+
+	// Git refuses to pull over a file that it does not know, even if the content is the same.
+	if root, ignored := gitrepo.WorkTree(ctx, realPath(o.File)); root != "" && !ignored && repo.isNew() {
+		p.notef("to update your clone afterwards, run git add %s, and then git pull", o.File)
 	}
 
 	// These come first, because the other steps rely on them. But only now are all keys known.
