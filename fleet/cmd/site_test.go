@@ -436,7 +436,7 @@ func (s *site) startController(cluster string) {
 	kubeconfig := gittest.Write(s.t, s.t.TempDir(), "kubeconfig", string(text))
 
 	args := []string{
-		"controller", "--cluster", cluster, "--repo", s.gitURL, "--branch", "rendered", "--source-branch", "main", "--every", "100ms", "--unchecked",
+		"controller", "--cluster", cluster, "--repo", s.gitURL, "--branch", "rendered", "--source-branch", "main", "--every", "500ms", "--unchecked",
 		"--kubeconfig", kubeconfig, "--lease-kubeconfig", kubeconfig, "--lease-namespace", "barrage",
 		"--git-credentials", s.mount(cluster+"/barrage/controller-git", "username", "password"),
 	}
@@ -485,7 +485,7 @@ func (k *kubelet) Write(line []byte) (int, error) {
 // bootstrap runs the command. Unless more says otherwise, it tells the controller the clusters' true addresses.
 func (s *site) bootstrap(more ...string) (string, error) {
 	s.t.Helper()
-	args := []string{"bootstrap", s.file, "--keys", s.keys, "--kubeconfig", s.kubeconfig, "--every", "100ms", "--skip-endpoints"}
+	args := []string{"bootstrap", s.file, "--keys", s.keys, "--kubeconfig", s.kubeconfig, "--every", "500ms", "--skip-endpoints"}
 	f, err := spec.Decode(s.file, []byte(contentOf(s.t, s.file)))
 	if err != nil {
 		s.t.Fatal(err)
