@@ -147,9 +147,9 @@ func (w *Watcher) load(text []byte) error {
 		return fmt.Errorf("the fleet file is for the source %s and the branch %s, but this process follows %s and %s; correct git.source_branch and git.branch, or start it again",
 			f.Git.Source(), f.Git.Branch, w.Repo.Source, w.Repo.Branch)
 	case w.Cluster != "" && f.Controller.Cluster != w.Cluster:
-		return fmt.Errorf("controller.cluster is no longer %s, and the controller cannot move or remove itself; run barrage fleet rollout", w.Cluster)
+		return fmt.Errorf("controller.cluster is no longer %s, and the controller cannot move or remove itself; run barrage fleet bootstrap, or barrage fleet rollout to remove it", w.Cluster)
 	case w.Cluster != "" && f.Git.Signers != "" && !w.CanSign: // Flux would reject the rollback too
-		return errors.New("the fleet file has git.signers, but this controller has no key to sign with; create its Secrets, and run barrage fleet rollout with --sign")
+		return errors.New("the fleet file has git.signers, but this controller has no key to sign with; run barrage fleet bootstrap")
 	}
 
 	// A new runner would begin the soak and the gate's measurements again.
