@@ -48,7 +48,7 @@ func (c *checker) controller() {
 		c.bad("controller.cluster", "%q: name a cluster of the fleet, or remove controller", ctl.Cluster)
 	}
 	if c.f.Git.SourceBranch == "" {
-		c.bad("controller", "it needs git.source_branch: barrage fleet bootstrap sets that for a new fleet, and barrage fleet migrate for a running one")
+		c.bad("controller", "it needs git.source_branch: run barrage fleet migrate before you add it, or barrage fleet bootstrap for a new fleet")
 	}
 
 	if ctl.GitSecret == "" && c.f.Git.Secret != "" {
