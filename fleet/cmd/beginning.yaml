@@ -1,4 +1,5 @@
-# What this fleet runs, and where. "barrage fleet bootstrap" sets it up, and adds its public keys, branches and controller here.
+# What this fleet runs, and where. "barrage fleet bootstrap" sets it up,
+# and adds its public keys, branches and controller here.
 # These are the common keys. docs/reference/fleet.md and "barrage fleet schema" list them all.
 name: live
 

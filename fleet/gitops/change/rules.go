@@ -51,6 +51,7 @@ var rules = func() map[string]rule {
 	// Changes that affect only the command "barrage fleet".
 	commandOnly := rule{effect: "only barrage fleet itself uses it"}
 	add(commandOnly, "", "version.tag version.attempt waves "+cluster+".context")
+	add(rule{effect: "the next commits have this author"}, "git.author", "name email")
 
 	// Changes that are applied by waves.
 	waves := rule{effect: inWaves}
