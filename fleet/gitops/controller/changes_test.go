@@ -434,6 +434,7 @@ func TestRunningImageIsNotBarred(t *testing.T) {
 		d.lockout = true
 		s.roll(d)
 		d.bounds[ap].max = 40
+		d.bounds[us].max = 10
 		s.wantNoWave(s.roll(d))
 
 		d.lockout = false

@@ -64,7 +64,9 @@ func (h history) Failure() error {
 			return err
 		}
 
-		sameFile := rec.Version == h.version || continuesWith(a.to, h.fleet) && !a.isRepairedBy(h.fleet)
+		// Other capacity alone is no reason to try a failed setting again.
+		sameSettings := maps.Equal(rolledOut(a.to.WithCapacityOf(h.fleet)), rolledOut(h.fleet))
+		sameFile := rec.Version == h.version || sameSettings && !a.isRepairedBy(h.fleet)
 		if sameFile && !fileJudged && rec.Failed {
 			return a.barred("version.attempt", rec.Title, "change the fleet file")
 		}
