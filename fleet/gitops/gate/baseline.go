@@ -15,7 +15,7 @@ const (
 	minBaseline = 5 * time.Second
 	// olderAfter is how long a symptom must have lasted before a wave to be an older problem, and not an election.
 	olderAfter = 2 * experience.Window
-	// minArrivals is the smallest number of arrivals from which a rate is calculated.
+	// minArrivals is the smallest number of arrivals or messages from which a rate is calculated.
 	minArrivals = 5
 )
 
@@ -25,9 +25,11 @@ type baseline struct {
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
 
 	// Per second.
-	Publishes float64            `json:"publishes,omitempty"`
-	Arrivals  float64            `json:"arrivals,omitempty"`
-	Refusals  map[string]float64 `json:"refusals,omitempty"` // by experience.Reason
+	Publishes float64 `json:"publishes,omitempty"` // the most that is known to be usual
+	Chat      float64 `json:"chat,omitempty"`      // the users' accepted messages just before the wave
+	Arrivals  float64 `json:"arrivals,omitempty"`
+	Refusals  tally   `json:"refusals,omitempty"` // of totals.refused
+	Denials   tally   `json:"denials,omitempty"`  // of totals.denied
 
 	Percent map[string]float64 `json:"percent,omitempty"` // by the name of a bound
 }
@@ -71,18 +73,20 @@ func (r *round) baseline(h *history) *baseline {
 		Users:     h.users,
 		Publishes: rounded(max(recentRates.all.accepted, lifetimeRates.all.accepted)),
 		Arrivals:  rounded(recentRates.arrivals),
-		Refusals:  map[string]float64{},
+		Refusals:  usualRates(recentRates.refused, lifetimeRates.refused),
+		Denials:   usualRates(recentRates.denied, lifetimeRates.denied),
 		Percent:   map[string]float64{},
 	}
 	if recent.arrivals < minArrivals {
 		b.Arrivals = rounded(lifetimeRates.arrivals)
 	}
 
-	for reason := range experience.NumReasons {
-		if rate := rounded(max(recentRates.refused[reason], lifetimeRates.refused[reason])); rate > 0 {
-			b.Refusals[reason.String()] = rate
-		}
+	canarySent := r.canary(h.Region, recent.from).Sent
+	b.Chat = rounded(lifetimeRates.users.accepted)
+	if chat := recent.chat(canarySent); chat >= minArrivals && recent.length > 0 {
+		b.Chat = rounded(chat / recent.length.Seconds())
 	}
+
 	for _, symptom := range experience.Symptoms() {
 		if h.isOlder(symptom) {
 			b.Symptoms = append(b.Symptoms, symptom)
@@ -90,7 +94,7 @@ func (r *round) baseline(h *history) *baseline {
 	}
 
 	lifetime := measure(h, h.lifetime(), 0)
-	for i, m := range measure(h, recent, r.canary(h.Region, recent.from).Sent) {
+	for i, m := range measure(h, recent, canarySent) {
 		if m.cases < minMessages && m.bad < experience.MinCases {
 			m = lifetime[i]
 		}
@@ -99,6 +103,17 @@ func (r *round) baseline(h *history) *baseline {
 		}
 	}
 	return b
+}
+
+// usualRates returns the higher of two rates for each reason.
+func usualRates(recent, lifetime tally) tally {
+	rates := tally{}
+	for reason := range recent.plus(lifetime, 1) {
+		if rate := rounded(max(recent[reason], lifetime[reason])); rate > 0 {
+			rates[reason] = rate
+		}
+	}
+	return rates
 }
 
 func rounded(value float64) float64 { return math.Round(value*1000) / 1000 }

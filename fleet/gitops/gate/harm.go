@@ -84,6 +84,38 @@ type harm struct {
 	lasting bool // if it is not counted: it has outlasted the gate's patience
 }
 
+// chat returns the number of users' accepted messages. The canary's may have reached another cluster of the
+// region, so the edges' own sample is the lower limit.
+func (p period) chat(canarySent int) float64 {
+	return max(p.all.accepted-float64(canarySent), p.users.accepted-p.mixed)
+}
+
+// findSilencing describes how users get in, but cannot write; empty: they can. As in a lockout, each refusal looks
+// like the client's fault. So half of the messages must be missing, and new refusals must have taken their place.
+func findSilencing(h *history, p period, before *baseline, canarySent int) string {
+	seconds := p.length.Seconds()
+	expected := before.Chat * seconds
+	if h.users < before.Users {
+		expected *= h.users / before.Users
+	}
+	accepted := p.chat(canarySent)
+	if expected < minArrivals || 2*accepted > expected {
+		return ""
+	}
+
+	// People stop writing when they are refused. So it is enough if they are now refused more often than not.
+	missing := expected - accepted
+	toExplain := min(missing, max(2*accepted, minMissingShare*missing))
+
+	for _, reason := range p.denied.reasons() {
+		refused := whole(p.denied[reason])
+		if experience.RefusalsExplain(whole(toExplain), refused, whole(before.Denials[reason]*seconds)) {
+			return fmt.Sprintf("users' messages are refused: %.0f were accepted, %.0f were expected, and %d were refused (reason: %s)", accepted, expected, refused, reason)
+		}
+	}
+	return ""
+}
+
 // findHarms compares a cluster with its baseline. older are the problems that it already had.
 func (r *round) findHarms(h *history, p period, before *baseline) (harms []harm, older []string) {
 	// A bound may be more generous than a symptom's fixed limit.
@@ -93,7 +125,12 @@ func (r *round) findHarms(h *history, p period, before *baseline) (harms []harm,
 		experience.LockedOut: h.Rules.AllowLockout,
 	}
 
-	for _, m := range measure(h, p, r.canary(h.Region, p.from).Sent) {
+	canarySent := r.canary(h.Region, p.from).Sent
+	if text := findSilencing(h, p, before, canarySent); text != "" && !h.Rules.AllowLockout {
+		harms = append(harms, harm{text: text, counted: true})
+	}
+
+	for _, m := range measure(h, p, canarySent) {
 		switch {
 		case m.name == boundLatency && r.disturbed:
 		case m.percent <= m.limit || m.bad < experience.MinCases:

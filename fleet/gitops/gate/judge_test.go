@@ -2,6 +2,7 @@ package gate_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,7 +100,48 @@ func TestLockoutFails(t *testing.T) {
 			lockOut(w)
 			w.eu.Accepted = 1000 // from back ends
 		}},
+		"their frames are not understood": {within: promptly, want: []string{"failed: users are locked out", "(reason: malformed)"}, change: func(w *world) {
+			*w.eu = gatetest.Edges{Old: w.eu.Old, Canary: canaryRate, Garbled: 200}
+			w.eu.Replace(0)
+			w.at(every, func() { w.eu.Garbled = 0 })
+		}},
 		"it is intended": {before: func(w *world) { w.rules.AllowLockout = true }, change: lockOut, within: oneSoak, want: []string{"passed: 0 users, 1000 before", "lockouts are allowed"}},
+	} {
+		t.Run(name, s.run)
+	}
+}
+
+func TestRefusedMessagesFail(t *testing.T) {
+	refused := []string{"failed: users' messages are refused", "(reason: blocked)"}
+	passed := []string{"passed: "}
+	chat := func(accepted, blocked int) func(w *world) {
+		return func(w *world) {
+			w.eu.Replace(0)
+			w.eu.Accepted = accepted
+			w.eu.Blocked = blocked
+		}
+	}
+
+	for name, s := range map[string]scenario{
+		"all":             {change: chat(0, 100), within: promptly, want: refused},
+		"most":            {change: chat(30, 70), within: promptly, want: refused},
+		"senders give up": {change: chat(0, 10), within: promptly, want: refused},
+		"no soak":         {before: func(w *world) { w.soak = 0 }, change: chat(0, 100), within: promptly, want: refused},
+		"no bounds":       {before: func(w *world) { w.rules = gate.Rules{} }, change: chat(0, 100), within: promptly, want: refused},
+		"a quiet site":    {before: func(w *world) { w.eu.Accepted = 1 }, change: chat(0, 1), within: promptly, want: refused},
+		"senders are disconnected": {within: promptly, want: []string{"failed: users' messages are refused", "(reason: malformed)"}, change: func(w *world) {
+			chat(0, 0)(w)
+			w.eu.Garbled = 10
+		}},
+
+		"but not if it is intended":   {before: func(w *world) { w.rules.AllowLockout = true }, change: chat(0, 100), within: oneSoak, want: passed},
+		"nor if a spammer begins":     {change: chat(100, 500), within: oneSoak, want: passed},
+		"nor if chat calms down":      {change: chat(10, 1), within: oneSoak, want: passed},
+		"nor if only a spammer stays": {before: func(w *world) { w.eu.Blocked = 50 }, change: chat(0, 50), within: oneSoak, want: passed},
+		"nor if a show ends, and a spammer begins": {within: 13 * time.Minute, want: passed, change: func(w *world) {
+			endShow(w.eu)
+			chat(1, 100)(w)
+		}},
 	} {
 		t.Run(name, s.run)
 	}
@@ -258,6 +300,26 @@ func TestSoakStartsAgainAfterAnotherCause(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// The gate measures again and again while it waits out another cause. People must see that cause whenever they look.
+func TestWaitNamesOtherCause(t *testing.T) {
+	w := newWorld(t)
+	w.move(func() {
+		w.eu.Replace(0)
+		w.eu.Users *= 3
+		w.eu.Slow = 3
+	})
+	for range promptly / every {
+		w.step()
+	}
+
+	for range 20 {
+		w.step()
+		if want := "the load is much higher"; !strings.Contains(w.verdict.Figures, want) {
+			t.Fatalf("got %q, want a text with %q", w.verdict.Figures, want)
+		}
 	}
 }
 

@@ -73,13 +73,13 @@ func (a *audience) checkReplaced(h *history, ready time.Duration, share float64)
 	}
 
 	lifetime := h.lifetime()
-	for reason := range experience.NumReasons {
+	for _, reason := range lifetime.refused.reasons() {
 		served := h.users
-		if reason == experience.Join {
+		if reason == experience.Join.String() {
 			served = min(served, lifetime.joins)
 		}
 		refused := whole(lifetime.refused[reason])
-		usual := whole(a.before.Refusals[reason.String()] * lifetime.length.Seconds())
+		usual := whole(a.before.Refusals[reason] * lifetime.length.Seconds())
 		if !isLoss(served) || !experience.RefusalsExplain(whole(expected-served), refused, usual) {
 			continue
 		}
@@ -100,13 +100,13 @@ func (a *audience) checkArrivals(recent period, share float64) (lockout string, 
 	seconds := recent.length.Seconds()
 	expected := max(share*a.before.Arrivals*seconds, recent.expired)
 
-	for reason := range experience.NumReasons {
+	for _, reason := range recent.refused.reasons() {
 		passed := recent.arrivals
-		if reason == experience.Join {
+		if reason == experience.Join.String() {
 			passed = recent.joins
 		}
 		refused := whole(recent.refused[reason])
-		usual := whole(a.before.Refusals[reason.String()] * seconds)
+		usual := whole(a.before.Refusals[reason] * seconds)
 
 		if experience.ShowsLockout(whole(expected), whole(passed), refused, usual) {
 			return fmt.Sprintf("users are locked out: %.0f got in during the last minute, %.0f were expected, and %d attempts were refused (reason: %s)", passed, expected, refused, reason), true

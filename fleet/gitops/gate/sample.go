@@ -1,7 +1,9 @@
 package gate
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/experience"
@@ -17,6 +19,10 @@ type Sample struct {
 	Dropped     float64 // connections that the edge has closed although their clients wanted to keep them
 	Counts      experience.Counts
 	Publishes   Messages
+
+	// What the edge has refused as the client's fault, by the name of the code.
+	Denied    map[string]float64 // commands
+	Dismissed map[string]float64 // connections whose clients give up; without those in Counts.Refused
 
 	Service *Service // nil: the edge is too old to measure it
 }
@@ -78,13 +84,31 @@ func (o *outcomes) add(other outcomes, factor float64) {
 	o.slow += factor * other.slow
 }
 
+// A tally counts refusals by their reason. It is never changed, so copies of totals may share it.
+type tally map[string]float64
+
+// plus returns the sum with a multiple of another tally.
+func (t tally) plus(other tally, factor float64) tally {
+	sum := tally{}
+	maps.Copy(sum, t)
+	for reason, count := range other {
+		if count != 0 {
+			sum[reason] += factor * count
+		}
+	}
+	return sum
+}
+
+func (t tally) reasons() []string { return slices.Sorted(maps.Keys(t)) }
+
 // totals are the counters of one edge or many, in a form that can be added and subtracted.
 type totals struct {
 	arrivals float64
 	joins    float64
 	expired  float64
 	dropped  float64
-	refused  [experience.NumReasons]float64
+	refused  tally // attempts to get in, by experience.Reason or as in Sample.Dismissed
+	denied   tally // commands, including those that have ended their connections
 
 	all   outcomes
 	users outcomes
@@ -99,9 +123,13 @@ func totalsOf(s Sample, rules Rules) totals {
 		dropped:  s.Dropped,
 		all:      outcomesOf(s.Publishes, rules),
 	}
-	for reason, count := range s.Counts.Refused {
-		t.refused[reason] = float64(count)
+
+	byReason := tally{}
+	for reason := range experience.NumReasons {
+		byReason[reason.String()] = float64(s.Counts.Refused[reason])
 	}
+	t.refused = byReason.plus(s.Dismissed, 1)
+	t.denied = tally(s.Denied).plus(s.Dismissed, 1)
 
 	if s.Service != nil {
 		t.users = outcomesOf(s.Service.Messages, rules)
@@ -118,9 +146,8 @@ func (t *totals) add(other totals, factor float64) {
 	t.joins += factor * other.joins
 	t.expired += factor * other.expired
 	t.dropped += factor * other.dropped
-	for reason, count := range other.refused {
-		t.refused[reason] += factor * count
-	}
+	t.refused = t.refused.plus(other.refused, factor)
+	t.denied = t.denied.plus(other.denied, factor)
 
 	t.all.add(other.all, factor)
 	t.users.add(other.users, factor)

@@ -41,6 +41,7 @@ type trial struct {
 	peakAt      time.Time // the last time of a peak
 	sharedAt    time.Time // when unchanged regions last suffered too
 	sharedSince time.Time // zero: no harm is being waited out
+	excused     string    // the harm that is being waited out, with its other cause
 	cutOff      persistence
 }
 
@@ -99,11 +100,15 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 
 	t.measured = true
 	t.sharedSince = time.Time{}
+	t.excused = ""
 	return Verdict{Known: true, Figures: figures, Hold: doubt}
 }
 
 // wait returns a verdict that keeps the rollout from going on. A soak that has begun continues.
 func (t *trial) wait(why string) Verdict {
+	if t.excused != "" && why != t.excused {
+		why += "; before that, " + t.excused
+	}
 	return Verdict{Known: t.measured, Figures: why, Hold: why}
 }
 
@@ -185,6 +190,7 @@ func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 	t.from = r.now
 	t.secondLook = false
 	t.measured = false
+	t.excused = excused
 	return t.wait(excused)
 }
 

@@ -21,6 +21,9 @@ import (
 // keep. The drain of a rolling update is not one of them.
 var droppingCodes = []protocol.Code{protocol.CloseSlow, protocol.CloseOverloaded, protocol.CloseInternal, protocol.CloseHeartbeat, protocol.CloseEdgeFull}
 
+// moderationCodes are the refusals that a moderator has asked for, whatever the version and the settings.
+var moderationCodes = []protocol.Code{protocol.Muted, protocol.Banned, protocol.SlowMode}
+
 // metricsPage is an edge's page of metrics.
 type metricsPage map[string]*dto.MetricFamily
 
@@ -54,6 +57,19 @@ func readSample(text []byte, now time.Time) (gate.Sample, error) {
 	closed := page.byLabel("barrage_edge_closed_total")
 	for _, code := range droppingCodes {
 		sample.Dropped += closed[code.Name()]
+	}
+
+	// Leave out what is counted elsewhere or intended, so that the codes of a newer edge count too.
+	sample.Denied = page.byLabel("barrage_edge_refused_total")
+	sample.Dismissed = map[string]float64{}
+	for _, code := range protocol.Codes() {
+		_, isRefusal := experience.RefusalOf(code)
+		switch {
+		case experience.IsFailure(code), slices.Contains(moderationCodes, code):
+			delete(sample.Denied, code.Name())
+		case !code.Reconnect() && !isRefusal && code != protocol.CloseReplaced && closed[code.Name()] > 0:
+			sample.Dismissed[code.Name()] = closed[code.Name()]
+		}
 	}
 
 	// The edge's clock may be ahead of ours.

@@ -39,7 +39,9 @@ barrage_edge_refused_total{reason="timeout"} 2
 barrage_edge_refused_total{reason="overloaded"} 1
 barrage_edge_refused_total{reason="forbidden"} 5
 barrage_edge_refused_total{reason="rate_limited"} 100
+barrage_edge_refused_total{reason="slow_mode"} 50
 # TYPE barrage_edge_closed_total counter
+barrage_edge_closed_total{reason="too_large"} 15
 barrage_edge_closed_total{reason="client"} 100
 barrage_edge_closed_total{reason="slow_consumer"} 1
 barrage_edge_closed_total{reason="overloaded"} 6
@@ -60,6 +62,8 @@ barrage_edge_publish_seconds_count 10
 func TestEdgeMetricsAreRead(t *testing.T) {
 	want := gate.Sample{
 		Uptime: time.Minute, Connections: 3, Dropped: 7,
+		Denied:    map[string]float64{"forbidden": 5, "rate_limited": 100},
+		Dismissed: map[string]float64{"too_large": 15},
 		Counts: experience.Counts{
 			Connects: 20, Joins: 17, Shed: 6, Expired: 11, Failed: 3,
 			Refused: [...]uint64{experience.Token: 7, experience.Origin: 13, experience.Handshake: 14, experience.Limit: 12, experience.Join: 5},

@@ -26,6 +26,8 @@ type Edges struct {
 	Accepted int // users' messages that are acknowledged at once
 	Slow     int // those that take 2 s
 	Failed   int
+	Blocked  int // users' messages
+	Garbled  int // connections that are closed as malformed
 	Dropped  int // connections
 	Canary   int // the canary's messages
 
@@ -39,6 +41,8 @@ type process struct {
 	counts  experience.Counts
 	canary  uint64
 	dropped int
+	blocked int
+	garbled int
 	judge   experience.Judge
 
 	symptoms []experience.Symptom
@@ -56,6 +60,8 @@ func (e *Edges) Advance(duration time.Duration) {
 		e.counts.Failed += uint64(e.Failed)
 		e.canary += uint64(e.Canary)
 		e.dropped += e.Dropped
+		e.blocked += e.Blocked
+		e.garbled += e.Garbled
 		if e.Old || e.uptime%reportInterval != 0 {
 			continue
 		}
@@ -90,6 +96,8 @@ func (e *Edges) Samples() map[string]gate.Sample {
 		Dropped:     float64(e.dropped),
 		Counts:      withCanary,
 		Publishes:   messages(withCanary),
+		Denied:      map[string]float64{"blocked": float64(e.blocked)},
+		Dismissed:   map[string]float64{"malformed": float64(e.garbled)},
 	}
 	if e.Canary > 0 {
 		sample.Connections += 2
