@@ -428,6 +428,21 @@ func TestCompanionOfBadSettingIsNotBarred(t *testing.T) {
 	})
 }
 
+// The gate has missed this image's fault, so it would not stop a second rollout.
+func TestOtherSettingDoesNotUndoRollbackByHand(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		d.origin = 1
+		s.roll(d)
+		s.rollBackByHand()
+
+		d.origin = 2
+		s.wantNoWave(s.roll(d))
+		s.wantText(fmt.Sprint(s.err), "the image 1.0.1 stays out")
+	})
+}
+
 func TestRunningImageIsNotBarred(t *testing.T) {
 	need.Tier(t, need.Slow)
 	onBranch(t, "rendered", func(s *simulation, d draft) {
@@ -454,13 +469,13 @@ func TestImageAutomationDoesNotRetry(t *testing.T) {
 		s.start(d)
 
 		d.image = s.newImage("")
-		d.origin = 1
+		d.lockout = true
 		s.roll(d)
-		s.rollBackByHand()
 
 		rewritten := s.wanted()
 		rewritten.image = d.image
 		s.wantNoWave(s.roll(rewritten))
 		s.wantEverywhere(service{})
+		s.wantText(fmt.Sprint(s.err), "remove its $imagepolicy comments")
 	})
 }

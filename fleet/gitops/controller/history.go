@@ -73,11 +73,18 @@ func (h history) Failure() error {
 		fileJudged = fileJudged || sameFile
 
 		if !imageJudged && h.barsImage(a) {
-			return a.barred("version.digest", "the image "+rec.Title+" stays out: it", "name another image")
+			return a.barred("version.digest", "the image "+rec.Title+" stays out: it", h.imageRemedy())
 		}
 		imageJudged = imageJudged || !rec.Failed && rec.Reverting == ""
 	}
 	return nil
+}
+
+func (h history) imageRemedy() string {
+	if h.fleet.Flux.Images { // Flux would undo a mere revert
+		return "publish a newer image, name the running one and remove its $imagepolicy comments"
+	}
+	return "name another image"
 }
 
 // barsImage reports whether a rollout of the fleet file's image keeps that image out.

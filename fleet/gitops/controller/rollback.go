@@ -68,7 +68,9 @@ func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 			return nil, err
 		}
 	}
-	if err := b.restore(ctx, repo, f, &rollout.Rollback{ID: newest.ID, Evidence: why}); err != nil {
+
+	// A person has found what the gate has missed. So another setting must not bring the image back.
+	if err := b.restore(ctx, repo, f, &rollout.Rollback{ID: newest.ID, Evidence: why, ImageReverted: true}); err != nil {
 		return nil, err
 	}
 

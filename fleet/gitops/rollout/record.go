@@ -27,7 +27,7 @@ type Record struct {
 
 	Restored bool // the rollback has restored all files
 	Failed   bool // the version was unhealthy, or was rolled back by hand
-	// ImageReverted is true if the rollout was undone because Git asked for the previous image again.
+	// ImageReverted is true if the rollout was undone because a person asked for the previous image: in Git, or by command.
 	ImageReverted bool
 	Evidence      string // from the message of Reverting, or else of Done
 

@@ -22,9 +22,10 @@ type Rollback struct {
 	Evidence  string // the reason for the rollback; one that has already begun keeps its recorded reason
 	Withdrawn bool   // the version has not failed, but is no longer wanted
 
-	imageReverted bool      // Record.ImageReverted
-	fleetFile     []byte    // that the first commit brings; nil: see restoreFleetFile
-	began         time.Time // when this process took its first step
+	ImageReverted bool // Record.ImageReverted
+
+	fleetFile []byte    // that the first commit brings; nil: see restoreFleetFile
+	began     time.Time // when this process took its first step
 }
 
 // Step acts once, and returns what it waits for; empty: the clusters run the old version.
@@ -177,7 +178,7 @@ func (b *Rollback) commit(ctx context.Context, rec *Record, end string, c Change
 
 	c.Body = b.Evidence
 	c.Trailers = rec.ending(end, cause(b.Withdrawn))
-	c.ImageReverted = b.imageReverted && rec.Reverting == ""
+	c.ImageReverted = b.ImageReverted && rec.Reverting == ""
 	if _, err := b.Repo.Commit(ctx, c); err != nil {
 		return fmt.Errorf("roll back %s: %w\n%s", rec.Title, err, b.Evidence)
 	}

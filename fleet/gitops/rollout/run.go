@@ -196,12 +196,19 @@ func (j *Job) followCapacity(ctx context.Context) error {
 
 // returnFrom begins the rollback of a finished rollout, because this job has the fleet file from before it.
 func (j *Job) returnFrom(ctx context.Context, rec *Record) (waits string, err error) {
+	// All regions go back at once, so no first wave would show that the old image is gone.
+	if j.Permit != nil {
+		if err := j.Permit(ctx, true); err != nil {
+			return "", fmt.Errorf("return from %s (barrage fleet rollback does not check this): %w", rec.Title, err)
+		}
+	}
+
 	j.rollback = &Rollback{
 		Fleet:         &j.Fleet,
 		ID:            rec.ID,
 		Evidence:      "the fleet file has returned to the one before it",
 		Withdrawn:     true,
-		imageReverted: j.History.RevertsImage(rec, j.Text),
+		ImageReverted: j.History.RevertsImage(rec, j.Text),
 	}
 	if j.Dir != "" {
 		j.rollback.fleetFile = j.Text
@@ -404,7 +411,7 @@ func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdr
 	}
 	if withdrawn && j.History != nil {
 		wanted, _ := j.Repo.Wanted() // nil after an error
-		j.rollback.imageReverted = j.History.RevertsImage(rec, wanted)
+		j.rollback.ImageReverted = j.History.RevertsImage(rec, wanted)
 	}
 
 	waits, err = j.rollback.step(ctx)
