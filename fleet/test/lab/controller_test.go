@@ -65,7 +65,7 @@ func (f *fleet) locksUsersOut() {
 	f.wait("the users are connected", func() bool { return f.connected("eu") >= 20 && f.connected("us") >= 20 })
 
 	typo := f.merges("edge: {audience: [chta]}")
-	f.awaitRollback(typo.since, "users")
+	f.awaitRollback(typo.since, "locked_out")
 	others.stop()
 
 	f.sh(f.clientsOf("eu", "2s"))
