@@ -14,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -114,9 +115,10 @@ func mainProblem(r *controller.ClusterStatus) string {
 	// From most to least important: the cluster does not follow the repository (Held), a part is suspended or has no
 	// address, Flux cannot fetch (Source), there is a conflict, a part is not ready, an endpoint is unreachable.
 	problem := cmp.Or(r.Source, r.Conflict)
+	hasCause := slices.ContainsFunc(r.Parts, func(p rollout.Part) bool { return !controller.IsReady(p) && !p.Queued })
 	for _, p := range r.Parts {
 		// A missing address overrides earlier problems, because other parts often just wait for it.
-		isFirstProblem := !controller.IsReady(p) && problem == ""
+		isFirstProblem := !controller.IsReady(p) && problem == "" && (!p.Queued || !hasCause)
 		if isFirstProblem || p.NoAddress {
 			problem = p.Name + ": " + p.Message
 		}

@@ -224,6 +224,7 @@ func part(k *unstructured.Unstructured, services map[string]Service) rollout.Par
 	var reason string
 	p.Ready, reason, p.Message = condition(k)
 	p.Failed = !p.Ready && !slices.Contains(transientReasons, reason)
+	p.Queued = reason == "DependencyNotReady"
 	p.MayPass = p.Failed && slices.Contains(retriedReasons, reason)
 
 	for _, name := range slices.Sorted(maps.Keys(services)) {

@@ -85,6 +85,7 @@ type Part struct {
 	Namespace string `json:"-"`
 	MayPass   bool   `json:"-"` // it has failed in a way that Flux's next retry may fix
 	NoAddress bool   `json:"-"` // one of its load balancers has no address, so it is not ready
+	Queued    bool   `json:"-"` // it only waits for another part
 	// FailingSince is since when it has failed or had no address, without a success in between.
 	FailingSince time.Time `json:"-"`
 }
