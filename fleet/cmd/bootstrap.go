@@ -80,6 +80,18 @@ type bootstrapResult struct {
 }
 
 func bootstrapFleet(ctx context.Context, call *cli.Call, o *bootstrapFlags) error {
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+
+	// After an interruption, the error would blame the cluster or the server that was being asked.
+	err := o.run(ctx, call, &prompter{call: call, interrupt: interrupt})
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted; run the same command again to continue")
+	}
+	return err
+}
+
+func (o *bootstrapFlags) run(ctx context.Context, call *cli.Call, user *prompter) error {
 	servers, err := o.apiServers()
 	if err != nil {
 		return err
@@ -95,7 +107,7 @@ func bootstrapFleet(ctx context.Context, call *cli.Call, o *bootstrapFlags) erro
 		File: call.Args[0], Keys: o.Keys, Scratch: scratch,
 		Kubeconfig: o.Kubeconfig, Repo: o.Repo, GitCredentials: o.GitCredentials, APIServers: servers, PlainHTTP: o.PlainHTTP,
 		Lost: o.Lost, Replace: o.Replace, RecoverKeys: o.RecoverKeys, Every: o.Every, Timeout: o.Timeout,
-		Ask:     func(ctx context.Context, prompt string, hidden bool) string { return ask(ctx, call, prompt, hidden) },
+		Ask:     user.ask,
 		Unready: o.unready,
 		Logf:    say,
 	})
@@ -170,9 +182,16 @@ func (o *bootstrapFlags) unready(ctx context.Context, f *spec.Fleet) string {
 	return ""
 }
 
-// ask reads a line from the terminal. It returns "" if there is none, or if the user interrupts it.
-func ask(ctx context.Context, call *cli.Call, prompt string, hidden bool) string {
-	in, ok := call.In.(*os.File)
+// A prompter asks for credentials on the terminal.
+type prompter struct {
+	call      *cli.Call
+	interrupt func()         // ends the command; a raw terminal sends no signal for Ctrl-C
+	terminal  *term.Terminal // the same for all questions, because it may have read ahead
+}
+
+// ask reads a line. It returns "" if there is no terminal, or if the user interrupts it.
+func (p *prompter) ask(ctx context.Context, prompt string, hidden bool) string {
+	in, ok := p.call.In.(*os.File)
 	if !ok || ctx.Err() != nil {
 		return ""
 	}
@@ -182,14 +201,31 @@ func ask(ctx context.Context, call *cli.Call, prompt string, hidden bool) string
 	}
 	defer func() { _ = term.Restore(int(in.Fd()), state) }() // nothing more can be done
 
-	terminal := term.NewTerminal(struct {
-		io.Reader
-		io.Writer
-	}{in, call.Err}, prompt+": ")
-	read := terminal.ReadLine
-	if hidden {
-		read = func() (string, error) { return terminal.ReadPassword(prompt + ": ") }
+	if p.terminal == nil {
+		p.terminal = term.NewTerminal(struct {
+			io.Reader
+			io.Writer
+		}{in, p.call.Err}, "")
 	}
-	line, _ := read() // empty after Ctrl-C
-	return strings.TrimSpace(line)
+	p.terminal.SetPrompt(prompt + ": ")
+	read := p.terminal.ReadLine
+	if hidden {
+		read = func() (string, error) { return p.terminal.ReadPassword(prompt + ": ") }
+	}
+
+	answer := make(chan string, 1)
+	go func() { // a read of the terminal cannot be interrupted
+		if line, err := read(); err == nil {
+			answer <- strings.TrimSpace(line)
+		} else {
+			p.interrupt()
+		}
+	}()
+	select {
+	case line := <-answer:
+		return line
+	case <-ctx.Done():
+		fmt.Fprint(p.call.Err, "\r\n")
+		return ""
+	}
 }
