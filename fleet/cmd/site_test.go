@@ -60,6 +60,7 @@ type site struct {
 	writes  []string          // the user's, as keys of objects
 	tokens  map[string]bool   // that Git and the registry accept; true: it may push
 	refuses func(write string) bool
+	down    string // the cluster that does not respond
 }
 
 var siteClusters = []string{"eu-1", "us-1", "ap-1", "sa-1"}
@@ -190,6 +191,8 @@ func (s *site) serveAPI(w http.ResponseWriter, r *http.Request) {
 	var response any
 	code := http.StatusOK
 	switch token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "); {
+	case cluster == s.down:
+		code = http.StatusServiceUnavailable
 	case !slices.Contains([]string{"admin-token", "pod-token", "token-of-" + cluster}, token):
 		code = http.StatusUnauthorized
 	case len(parts) == 0:

@@ -8,6 +8,7 @@ package bootstrap
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -46,6 +47,21 @@ type Options struct {
 	Logf func(format string, args ...any)
 }
 
+// checkClusterNames checks the options that name clusters.
+func (o Options) checkClusterNames(f *spec.Fleet) error {
+	for name := range o.APIServers {
+		if _, c := f.Cluster(name); c == nil || name == f.Controller.Cluster {
+			return ops.Usagef("--api-server %s: name a cluster of the fleet, other than that of the controller", name)
+		}
+	}
+	for _, name := range o.Lost {
+		if _, c := f.Cluster(name); c != nil {
+			return ops.Usagef("--lost %s: first merge a fleet file without this cluster", name)
+		}
+	}
+	return nil
+}
+
 // A Plan is what a fleet lacks.
 type Plan struct {
 	Fleet *spec.Fleet // with the keys that bootstrap adds
@@ -53,6 +69,8 @@ type Plan struct {
 	Notes []string
 
 	wait *waiter
+	// obstacle is why the fleet cannot be completed now. Its Secrets need not wait for that, so the plan ends after them.
+	obstacle error
 }
 
 // A Step is one change. It may be repeated.
@@ -100,10 +118,17 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 		return nil, err
 	}
 
+	if err := o.checkClusterNames(trial.fleet); err != nil {
+		return nil, err
+	}
+
 	p := &Plan{}
 	clusters, err := openClusters(ctx, o, trial, p)
 	if err != nil {
 		return nil, err
+	}
+	if p.obstacle != nil && (len(o.Replace) == 0 || !clusters.anyStarted()) {
+		return nil, fmt.Errorf("nothing was changed, because %w", p.obstacle)
 	}
 	if trial.addsBranches && clusters.anyStarted() {
 		return nil, errOneBranch
@@ -130,7 +155,14 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	p.wait = &waiter{Options: o, fleet: file.fleet, clusters: clusters, pointed: map[string]bool{}}
 
 	if err := p.fill(ctx, file, keys, repo, logins); err != nil {
-		return nil, err
+		return nil, errors.Join(p.obstacle, err)
+	}
+	if p.obstacle != nil {
+		if len(p.Steps) == 0 {
+			return nil, fmt.Errorf("nothing was changed, because %w", p.obstacle)
+		}
+		p.stepf(func(context.Context) error { return fmt.Errorf("the Secrets above are written, but %w", p.obstacle) }, "stop")
+		p.notef("the command stops early, because %v", p.obstacle)
 	}
 
 	// Git refuses to pull over a file that it does not know, even if the content is the same.
@@ -153,9 +185,23 @@ func (p *Plan) fill(ctx context.Context, file *fleetFile, keys *keyFolder, repo 
 	if err != nil {
 		return err
 	}
-	if err := planSecrets(ctx, p, file, keys, logins); err != nil {
+	if err := planSecrets(ctx, p, file, keys, logins); err != nil || p.obstacle != nil {
 		return err
 	}
+
+	// A token that has expired or leaked must not wait until a refused change is reverted.
+	secretSteps := len(p.Steps)
+	err = p.fillAfterSecrets(ctx, file, keys, repo, logins, imageProblem)
+	if err != nil && len(logins.Replace) > 0 && !repo.isNew() {
+		p.Steps = p.Steps[:secretSteps]
+		p.obstacle = err
+		return nil
+	}
+	return err
+}
+
+// fillAfterSecrets adds the steps for Flux, a rollout, and the controller's access.
+func (p *Plan) fillAfterSecrets(ctx context.Context, file *fleetFile, keys *keyFolder, repo *repository, logins *logins, imageProblem error) error {
 	if err := keys.addOperator(file.fleet); err != nil {
 		return err
 	}

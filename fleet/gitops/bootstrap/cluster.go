@@ -51,19 +51,24 @@ type cluster struct {
 
 type clusters []*cluster
 
-// openClusters connects to all clusters, and runs the checks of barrage fleet check.
+// openClusters connects to the clusters, and runs the checks of barrage fleet check. Their problems become the plan's
+// obstacle. It leaves out a cluster that does not respond, or that may be another than the fleet file means.
 func openClusters(ctx context.Context, o Options, file *fleetFile, p *Plan) (all clusters, err error) {
 	f := file.fleet
 	open := func(name string) (*observe.Cluster, error) { return controller.OpenCluster(f, o.Kubeconfig, name) }
 
 	var problems []error
 	idleFlux := map[string]bool{}
+	leftOut := map[string]bool{}
 	for _, finding := range check.Clusters(ctx, f, file.rendered, check.Options{Open: open, SkipEndpoints: true}) {
 		switch {
 		case finding.Check == "secrets", finding.Check == "addresses":
 			// Bootstrap creates the first, and waits for the second.
 		case finding.Blocks:
 			problems = append(problems, fmt.Errorf("%s: %s; %s", finding.Cluster, finding.Message, finding.Remedy))
+			if slices.Contains([]string{"kubernetes", "flux", "identity"}, finding.Check) {
+				leftOut[finding.Cluster] = true
+			}
 		case finding.Check == "flux" && finding.Result == check.Warning:
 			idleFlux[finding.Cluster] = true
 		case finding.Result != check.OK:
@@ -71,17 +76,21 @@ func openClusters(ctx context.Context, o Options, file *fleetFile, p *Plan) (all
 		}
 	}
 	if len(problems) > 0 {
-		return nil, fmt.Errorf("nothing was changed, because the clusters cannot run the fleet:\n%w", errors.Join(problems...))
+		p.obstacle = fmt.Errorf("the clusters cannot run the fleet:\n%w", errors.Join(problems...))
 	}
 
 	for _, described := range f.Clusters() {
+		if leftOut[described.Name] {
+			continue
+		}
+
 		c := &cluster{Cluster: described, namespace: f.Namespace}
 		c.region, _ = f.Cluster(c.Name)
 		if c.observed, err = open(c.Name); err == nil {
 			err = c.read(ctx, f.Name, idleFlux[c.Name])
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", c.Name, err)
+			return nil, errors.Join(p.obstacle, fmt.Errorf("%s: %w", c.Name, err))
 		}
 		all = append(all, c)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/gitops/access"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
-	"github.com/barrage-im/barrage/protocol/ops"
 )
 
 // A grant gives the controller its access to the clusters.
@@ -21,12 +20,6 @@ type grant struct {
 
 func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *grant, err error) {
 	g = &grant{servers: o.APIServers, home: all.named(f.Controller.Cluster)}
-	for name := range o.APIServers {
-		if _, c := f.Cluster(name); c == nil || name == g.home.Name {
-			return nil, ops.Usagef("--api-server %s: name a cluster of the fleet, other than that of the controller", name)
-		}
-	}
-
 	if g.config, err = access.Load(ctx, g.home.observed.Config(), f.Namespace, g.home.Context); err != nil {
 		return nil, fmt.Errorf("%s: %w", g.home.Name, err)
 	}

@@ -88,10 +88,16 @@ func (l *logins) readGit(ctx context.Context, f *spec.Fleet) (err error) {
 		}
 	}
 
-	if readToken != "" {
-		l.read = withPassword(l.push, "", readToken)
+	if readToken == "" {
+		return nil
 	}
-	return nil
+	l.read = withPassword(l.push, "", readToken)
+
+	storedRead, err := l.clusters.find(ctx, inFlux, f.Git.Secret)
+	if storedRead != nil && string(storedRead["password"]) != readToken && !l.replaces(replaceGit) {
+		l.plan.notef("Flux keeps its Git credentials, which differ from GIT_READ_TOKEN; to change them, add --replace git")
+	}
+	return err
 }
 
 // givenGit returns the credentials that the user gives; nil if there are none.
@@ -134,28 +140,49 @@ func (l *logins) gitRemedy() string {
 	return "check git.url, and that the token may push"
 }
 
-// forFlux returns Flux's Git credentials. present are those that a cluster has; nil if it has none.
-func (l *logins) forFlux(ctx context.Context, f *spec.Fleet, present entries) (entries, error) {
-	sharesToken := sameData(present, l.storedPush)
-	switch {
-	case present == nil && !l.replaces(replaceGit):
-		if stored, err := l.clusters.find(ctx, inFlux, f.Git.Secret); stored != nil || err != nil {
-			return stored, err
+// forFlux returns Flux's Git credentials for a cluster. present are those that it has; nil if it has none.
+func (l *logins) forFlux(ctx context.Context, f *spec.Fleet, cluster string, present entries) (_ entries, err error) {
+	if present == nil {
+		present, err = l.clusters.find(ctx, inFlux, f.Git.Secret)
+		if err != nil || present != nil && !l.replaces(replaceGit) {
+			return present, err
 		}
-	case present == nil, l.read != nil, sharesToken, sameData(present, l.push):
-		// The credentials below apply.
-	default:
-		// They may be read-only on purpose, so they never give way to those that may push.
-		if l.replaces(replaceGit) {
-			l.plan.notef("Flux keeps its own Git credentials; to replace them too, set GIT_READ_TOKEN")
-		}
-		return present, nil
 	}
 
-	if l.read != nil {
+	switch {
+	case l.read != nil:
 		return l.read, nil
+	case present == nil, l.areControllers(present):
+		return l.push, nil
 	}
-	return l.push, nil
+
+	if missed, err := l.missedReplacement(ctx, f, cluster, present); missed || err != nil {
+		return l.push, err
+	}
+
+	// They may be read-only on purpose, so they do not give way to those that may push.
+	l.plan.notef("Flux keeps its own Git credentials; to replace them too, set GIT_READ_TOKEN")
+	return present, nil
+}
+
+// areControllers reports whether Git credentials are the controller's old or new ones.
+func (l *logins) areControllers(data entries) bool {
+	return data != nil && (sameData(data, l.storedPush) || sameData(data, l.push))
+}
+
+// missedReplacement reports whether a cluster was down when the credentials were replaced: the Git server
+// rejects those of its Flux, while Flux has the controller's in another cluster.
+func (l *logins) missedReplacement(ctx context.Context, f *spec.Fleet, cluster string, present entries) (bool, error) {
+	for _, c := range l.clusters {
+		other, err := c.data(ctx, inFlux(c), f.Git.Secret)
+		if err != nil {
+			return false, err
+		}
+		if l.areControllers(other) {
+			return tryFetch(ctx, l.Options, f, "flux-"+cluster, present) != nil, nil
+		}
+	}
+	return false, nil
 }
 
 // dockerConfig is the content of a Secret for a registry.

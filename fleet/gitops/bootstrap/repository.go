@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/barrage-im/barrage/fleet/gitops/change"
 	"github.com/barrage-im/barrage/fleet/gitops/controller"
@@ -58,15 +59,23 @@ func openRepository(ctx context.Context, l *logins, f *spec.Fleet, keys *keyFold
 	}
 
 	if l.read != nil {
-		reader, err := openClone(l.Options, f, "read", l.read, "")
-		if err == nil {
-			_, err = reader.Fetch(ctx, f.Git.Branch)
-		}
-		if err != nil && !errors.Is(err, gitrepo.ErrNoBranch) {
+		if err := tryFetch(ctx, l.Options, f, "read", l.read); err != nil {
 			return nil, fmt.Errorf("%w; check GIT_READ_TOKEN", err)
 		}
 	}
 	return r, nil
+}
+
+// tryFetch returns an error unless the credentials may read the repository.
+func tryFetch(ctx context.Context, o Options, f *spec.Fleet, name string, credentials entries) error {
+	clone, err := openClone(o, f, name, credentials, "")
+	if err == nil {
+		_, err = clone.Fetch(ctx, f.Git.Branch)
+	}
+	if errors.Is(err, gitrepo.ErrNoBranch) {
+		return nil
+	}
+	return err
 }
 
 // openClone opens an empty clone in a subfolder of the scratch directory. Without credentials, git uses its own.
@@ -121,7 +130,7 @@ func (r *repository) fleetFileAt(commit string) ([]byte, error) {
 	return text, err
 }
 
-// plan adds the steps that push the branches. It returns false if nothing more can be done before a merge.
+// plan adds the steps that push the branches. It returns false if not even Secrets can be written before a merge.
 func (r *repository) plan(ctx context.Context, p *Plan, file *fleetFile, hasStarted bool) (mayContinue bool, err error) {
 	merged, err := r.fleetFileAt(r.sourceHead)
 	if err != nil {
@@ -140,7 +149,12 @@ func (r *repository) plan(ctx context.Context, p *Plan, file *fleetFile, hasStar
 			if !hasStarted {
 				remedy += ". If the fleet has never run, delete the branch " + r.git.Branch + " to start again"
 			}
-			return false, fmt.Errorf("the fleet has been set up, and %s on the branch %s differs from your file; %s", rollout.FleetFile, source, remedy)
+			unmerged := fmt.Errorf("the fleet has been set up, and %s on the branch %s differs from your file; %s", rollout.FleetFile, source, remedy)
+			if !hasStarted || !r.mayPrepare(file) {
+				return false, unmerged
+			}
+			p.obstacle = errors.Join(p.obstacle, unmerged)
+			return true, nil
 		}
 		p.stepf(func(context.Context) error {
 			return fmt.Errorf("the fleet file has new keys; merge it into %s, and run the same command again", source)
@@ -163,6 +177,25 @@ func (r *repository) plan(ctx context.Context, p *Plan, file *fleetFile, hasStar
 
 	p.stepf(func(ctx context.Context) error { return r.pushManifests(ctx, file) }, "push the manifests to the new branch %s", r.git.Branch)
 	return true, nil
+}
+
+// mayPrepare reports whether a file that is not merged may get its Secrets. They have to come first, because the
+// controller cannot see Secrets, and starts at the merge. But the file may be an old one, so it must not say where they go.
+func (r *repository) mayPrepare(file *fleetFile) bool {
+	text, _ := r.fleetFileAt(r.head) // nothing is an invalid file
+	running, err := spec.Decode(rollout.FleetFile, text)
+	if err != nil || len(file.added) > 0 {
+		return false
+	}
+
+	places := func(f *spec.Fleet) []string {
+		all := []string{f.Name, f.Namespace, f.Git.URL, f.Controller.Cluster}
+		for _, c := range f.Clusters() {
+			all = append(all, c.Name, c.Context, c.Flux.Namespace)
+		}
+		return all
+	}
+	return slices.Equal(places(running), places(file.fleet))
 }
 
 // checkUnused returns an error if the source branch's fleet file must not be replaced.

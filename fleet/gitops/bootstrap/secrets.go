@@ -52,9 +52,13 @@ func planSecrets(ctx context.Context, p *Plan, file *fleetFile, keys *keyFolder,
 	}
 
 	// The controller's cluster comes last. If a replacement is interrupted, its Secret still shows which credentials are the old ones.
-	home := slices.IndexFunc(l.clusters, func(c *cluster) bool { return c.Name == f.Controller.Cluster })
+	homeLast := slices.Clone(l.clusters)
+	slices.SortStableFunc(homeLast, func(a, b *cluster) int {
+		return rank(a.Name == f.Controller.Cluster) - rank(b.Name == f.Controller.Cluster)
+	})
+
 	replaceable := map[string]bool{}
-	for _, c := range slices.Concat(l.clusters[:home], l.clusters[home+1:], l.clusters[home:home+1]) {
+	for _, c := range homeLast {
 		needed, err := check.NeededSecrets(f, file.rendered, c.Name)
 		if err != nil {
 			return err
@@ -66,7 +70,7 @@ func planSecrets(ctx context.Context, p *Plan, file *fleetFile, keys *keyFolder,
 	}
 
 	for _, kind := range l.Replace {
-		if !replaceable[kind] {
+		if !replaceable[kind] && p.obstacle == nil {
 			p.notef("--replace %s has no effect: the fleet file uses no such Secret", kind)
 		}
 	}
@@ -106,6 +110,8 @@ func (s *secretPlanner) addSteps(ctx context.Context, needed []string, kinds map
 		switch {
 		case name == render.KubeconfigSecret:
 			continue // it has its own step
+		case present == nil && len(s.clusters) < len(s.fleet.Clusters()):
+			continue // a cluster that was left out may have the only copy of its key
 		case present != nil && !s.replaces(r.kind):
 			s.noteDifference(r, present)
 			continue
@@ -234,7 +240,7 @@ func (s *secretPlanner) recipes(ctx context.Context) map[string]recipe {
 		ours + f.Controller.GitSecret: {kind: replaceGit, data: fixed(s.push)},
 
 		flux + f.Flux.Pull:    registry,
-		flux + f.Git.Secret:   {kind: replaceGit, data: func(present entries) (entries, error) { return s.forFlux(ctx, f, present) }},
+		flux + f.Git.Secret:   {kind: replaceGit, data: func(present entries) (entries, error) { return s.forFlux(ctx, f, s.cluster.Name, present) }},
 		flux + f.Git.Signers:  {data: func(entries) (entries, error) { return s.fluxSigners(ctx) }},
 		flux + f.Flux.Webhook: {data: fixed(entries{"token": []byte(rand.Text())})},
 	}

@@ -37,8 +37,14 @@ func (t *takeover) plan(ctx context.Context, p *Plan, r *repository) error {
 
 	// Between the waves and the change of nodes, only the manifests show that something is left to do.
 	layout, err := change.Read(r.files)
-	if err != nil || !isPending && layout.Fits(wanted) {
+	if err != nil {
 		return err
+	}
+	if !isPending && layout.Fits(wanted) {
+		if len(t.Lost) > 0 {
+			p.notef("--lost has no effect: no cluster is leaving the fleet")
+		}
+		return nil
 	}
 
 	options, err := t.rolloutOptions(running)
@@ -63,7 +69,7 @@ func (t *takeover) plan(ctx context.Context, p *Plan, r *repository) error {
 
 	// An unfinished rollout is never refused, because it may have to be rolled back.
 	if len(steps.Refused) > 0 && repo.Unfinished() == nil {
-		return fmt.Errorf("nothing was changed: %w", steps.Refused)
+		return fmt.Errorf("the fleet file cannot be rolled out: %w", steps.Refused)
 	}
 	if t.imageProblem != nil {
 		return t.imageProblem
