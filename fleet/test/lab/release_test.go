@@ -168,7 +168,8 @@ git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:
 		f.t.Error("the cluster has applied what nobody has signed")
 	}
 
-	head := strings.TrimSpace(f.sh("git revert --no-edit -S HEAD > /dev/null && git push --quiet origin HEAD:rendered && git rev-parse HEAD"))
+	f.sh("git revert --no-edit -S HEAD && git push --quiet origin HEAD:rendered")
+	head := f.renderedHead()
 	f.within(3*time.Minute, "all parts take the next signed commit", func() bool {
 		applied := strings.Fields(f.read("eu", "/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations", "{.items[*].status.lastAppliedRevision}"))
 		return !slices.ContainsFunc(applied, func(revision string) bool { return revision != "rendered@sha1:"+head })
