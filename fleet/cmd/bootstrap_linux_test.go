@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A typist is the screen of a terminal. It presses keys when the first question appears.
@@ -61,6 +63,7 @@ func (s *site) planOnTerminal(keys string) (string, error) {
 }
 
 func TestBootstrapAsksForTokensOnTerminal(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	forgetCredentials(t)
 

@@ -4,9 +4,12 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestBootstrapReplacesCredentialsWhileClusterIsDown(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	s.mustBootstrap()
 	s.stopController()
@@ -30,6 +33,7 @@ func TestBootstrapReplacesCredentialsWhileClusterIsDown(t *testing.T) {
 }
 
 func TestBootstrapWritesSecretsThatCannotWait(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	s.withCore()
 	s.tokens["read-token"] = false
@@ -77,6 +81,7 @@ func TestBootstrapWritesSecretsThatCannotWait(t *testing.T) {
 }
 
 func TestBootstrapAfterLossOfControllersCluster(t *testing.T) {
+	need.Tier(t, need.Slow)
 	const region = "  - {name: sa, endpoints: ['wss://sa.example.com/v1/ws'], clusters: [{name: sa-1, domain: sa.test, learners: 1}]}\n"
 	s := newSite(t, withoutGates...)
 	s.withCore()
@@ -98,6 +103,7 @@ func TestBootstrapAfterLossOfControllersCluster(t *testing.T) {
 }
 
 func TestBootstrapWaitsForCauseInsteadOfQueuedPart(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	s.mustBootstrap()
 	s.change(func() {

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func wantText(t *testing.T, got string, texts ...string) {
@@ -34,6 +35,7 @@ func forgetCredentials(t *testing.T) {
 }
 
 func TestBootstrapSetsUpFleetOnce(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t, "  replicas: 1\n", "  replicas: 1\n  webhooks: private\n")
 	empty := s.state()
 
@@ -73,6 +75,7 @@ func TestBootstrapSetsUpFleetOnce(t *testing.T) {
 }
 
 func TestBootstrapContinuesAfterEachInterruption(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	s.hook(`once="$GIT_DIR/refused-${ref##*/}"; [ -e "$once" ] || { touch "$once"; exit 1; }`)
 	pending := []string{
@@ -106,6 +109,7 @@ func TestBootstrapContinuesAfterEachInterruption(t *testing.T) {
 }
 
 func TestBootstrapRefusesBeforeItChangesAnything(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	original := contentOf(t, s.file)
 	for _, c := range []struct{ old, text, want string }{
@@ -142,6 +146,7 @@ func lineOf(text, part string) string {
 }
 
 func TestBootstrapNeverInstallsOverFlux(t *testing.T) {
+	need.Tier(t, need.Slow)
 	// This Flux is the very version that the fleet would install, and applies nothing.
 	s := newSite(t)
 	s.refuses = func(write string) bool { return strings.Contains(write, "/gitrepositories/") }
@@ -172,6 +177,7 @@ func TestBootstrapNeverInstallsOverFlux(t *testing.T) {
 }
 
 func TestBootstrapOnCompanyGitServer(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t, withoutGates...)
 	gittest.Write(t, s.work, "clusters/production/team.yaml", "a: b\n")
 	gittest.Push(t, s.work, "another team")
@@ -204,6 +210,7 @@ func TestBootstrapOnCompanyGitServer(t *testing.T) {
 }
 
 func TestBootstrapWithSignersRefusesUnsignedMerge(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
 	s.mustBootstrap()
 	allowed := gittest.Write(t, t.TempDir(), "allowed", "* "+s.secret("us-1/flux-system/fleet-signers", "fleet.sshpub"))
@@ -221,6 +228,7 @@ func TestBootstrapWithSignersRefusesUnsignedMerge(t *testing.T) {
 }
 
 func TestBootstrapWaitsForControllersOwnView(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	wrong := []string{"--api-server", "us-1=" + s.api + "/ap-1", "--yes", "--timeout", "1s"}
 	await.True(t, "an error about us-1", func() bool {
@@ -235,6 +243,7 @@ func TestBootstrapWaitsForControllersOwnView(t *testing.T) {
 }
 
 func TestBootstrapKeepsKeysAndSecrets(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	s.mustBootstrap()
 	caKey := contentOf(t, s.keys+"/pki/ca.key")
@@ -263,6 +272,7 @@ func TestBootstrapKeepsKeysAndSecrets(t *testing.T) {
 }
 
 func TestBootstrapReplacesCredentialsOnlyOnRequest(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	s.mustBootstrap()
 	s.stopController()
@@ -289,6 +299,7 @@ func TestBootstrapReplacesCredentialsOnlyOnRequest(t *testing.T) {
 }
 
 func TestBootstrapPublicCertificate(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t)
 	s.mustBootstrap()
 	pair, err := tls.X509KeyPair([]byte(s.secret("us-1/barrage/edge-public-tls", "tls.crt")), []byte(s.secret("us-1/barrage/edge-public-tls", "tls.key")))
@@ -321,6 +332,7 @@ func TestBootstrapPublicCertificate(t *testing.T) {
 }
 
 func TestBootstrapWithCertManagerAndIdentityProvider(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t, "# public_issuer:", "public_issuer:")
 	text := contentOf(t, s.file)
 	s.edit(text[strings.Index(text, "  keys:  "):strings.Index(text, "\nfederation:")], "  jwks: https://id.example.com/keys\n")
@@ -340,6 +352,7 @@ func TestBootstrapWithCertManagerAndIdentityProvider(t *testing.T) {
 }
 
 func TestBootstrapAddsRegionAndMovesController(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t, withoutGates...)
 	s.withCore()
 	s.mustBootstrap()
@@ -359,6 +372,7 @@ func TestBootstrapAddsRegionAndMovesController(t *testing.T) {
 
 // The fleet has one branch, signed commits, and the key folder and Secrets of the earlier guide.
 func TestBootstrapAdoptsFleetWithOneBranch(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
 	s.mustBootstrap()
 	s.stopController()

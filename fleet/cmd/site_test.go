@@ -68,7 +68,6 @@ var siteClusters = []string{"eu-1", "us-1", "ap-1", "sa-1"}
 // newSite returns a site, and the file of barrage fleet init with its addresses. edits are pairs of old and new text.
 func newSite(t *testing.T, edits ...string) *site {
 	t.Helper()
-	need.Tier(t, need.Slow)
 	s := &site{t: t, objects: map[string]fields{}, applied: map[string]string{}, tokens: map[string]bool{"push-token": true, "pull-token": false}}
 	s.remote, s.work = gittest.New(t)
 	s.flux = gittest.Clone(t, s.remote, "")
