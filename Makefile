@@ -247,7 +247,7 @@ endif
 
 # CI compiles for the race detector while other tests wait.
 .race-build: .race-system
-	GOGC=400 go run ./fleet/test/tiers -compile -race only quick,slow
+	GOGC=400 go run ./fleet/test/tiers -compile -packages "$(or $(PKG),./...)" -race only quick,slow
 
 .lab-lint: $(LINT)
 	.ci/lint $(LINT) lab

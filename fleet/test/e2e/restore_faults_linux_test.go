@@ -69,10 +69,22 @@ func killAtStep(t *testing.T, n int, args ...string) (killed bool) {
 	}
 }
 
-// After a kill a node finds nothing, everything, or is told to run the command again, which then works.
 func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()
+	killRestores(t, 7)
+}
+
+func TestRestoreKilledAtEveryStep(t *testing.T) {
+	need.Tier(t, need.Full)
+	killRestores(t, 1)
+}
+
+// killRestores checks that after a kill, a node finds nothing, finds everything, or is told to
+// run the command again, which then works. A restore repeats its steps for each shard, so
+// stride can leave some of them out.
+func killRestores(t *testing.T, stride int) {
+	t.Helper()
 	o, c := rig.CLI{Program: rig.Binary(t)}, rig.NewCluster(t, rig.Binary(t))
 	_, tls := c.Issue(t, pki.Core, "n1")
 	dir := filepath.Join(c.Dir, "data")
@@ -83,8 +95,13 @@ func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 		return err == nil && strings.Contains(out, frozenContents)
 	}
 	for result, command := range map[string][]string{dir: restore, filepath.Join(dir, "set-aside-old"): setAside} {
+		increment := 1
+		if result == dir {
+			increment = stride
+		}
+
 		refusals, step := 0, 1
-		for killed := true; killed; step++ {
+		for killed := true; killed; step += increment {
 			succeed(t, os.RemoveAll(dir))
 			if result != dir {
 				o.RunLocal(t, restore...)
