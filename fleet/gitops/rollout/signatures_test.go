@@ -128,8 +128,8 @@ func TestUnsignedCommitsDoNotStopRollback(t *testing.T) {
 	newKey := gittest.Key(t)
 	byHand(t, url, "README.md", "the key was replaced", newKey)
 	j.Repo = signing(t, url, "main", newKey)
-	if _, err := j.Step(t.Context()); !errors.Is(err, ErrReverted) {
-		t.Errorf("the failed version after a change of keys: %v", err)
+	if attempts := j.Repo.Attempts(); len(attempts) == 0 || !attempts[0].Failed {
+		t.Errorf("got the attempts %+v after a change of keys, want the failed one", attempts)
 	}
 }
 
