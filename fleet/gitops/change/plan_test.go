@@ -37,7 +37,7 @@ func TestPlanNamesConsequences(t *testing.T) {
 		{"version: {", "version: {", "version: {tag: v2, ", "change version.digest", inWaves},
 		{more, more, "flux: {policy: 1.x, timeout: 9m}", "flux.policy: no effect", "timeout: no effect"},
 		{`"off"`, "publish", "publish, autoscaler: keda", "predictor.autoscaler: " + inWaves, "no effect"},
-		{"voters: 3", "voters: 3", "voters: 3, core: ['a:7000', 'b:7000', 'c:7000']", "deletes the new Services and load balancers of core-eu-1-0", "is refused"},
+		{"voters: 3", "voters: 3", "voters: 3, core: ['a:7000', 'b:7000', 'c:7000']", "new Services and load balancers, this rollout cannot be rolled back", "is refused"},
 	} {
 		c := from(x.old, x.was, x.is)
 		p := must(c.Plan(healthy(c)))

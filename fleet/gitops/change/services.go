@@ -44,6 +44,16 @@ func (all *Refusals) checkNodeServices(have, want Layout) {
 	}
 }
 
+// Readdressed returns the clusters with a core node that is reached through a Service of its own in other, but not in l.
+func (l Layout) Readdressed(other Layout) (clusters []string) {
+	for _, n := range l.nodes() {
+		if next := other.node(n.Name); next.Balanced && next.Address != n.Address && !slices.Contains(clusters, n.Cluster) {
+			clusters = append(clusters, n.Cluster)
+		}
+	}
+	return clusters
+}
+
 // firstServices warns of running nodes that get Services of their own.
 func firstServices(have, want Layout) []string {
 	nodes := slices.DeleteFunc(have.nodes(), func(n spec.Node) bool {
@@ -51,6 +61,10 @@ func firstServices(have, want Layout) []string {
 	})
 	if len(nodes) == 0 {
 		return nil
+	}
+	if len(have.Readdressed(want)) > 0 {
+		return []string{fmt.Sprintf("once %s are ready with their new Services and load balancers, this rollout cannot be rolled back; "+
+			"take a backup first, and change nothing else in it", names(nodes))}
 	}
 	return []string{fmt.Sprintf("a rollback, also an automatic one, deletes the new Services and load balancers of %s; "+
 		"once the nodes use them, that can cost core its majority, so take a backup first and change nothing else in this rollout", names(nodes))}

@@ -27,6 +27,7 @@ type baseline struct {
 	// Per second.
 	Publishes float64 `json:"publishes,omitempty"` // the most that is known to be usual
 	Chat      float64 `json:"chat,omitempty"`      // the users' accepted messages just before the wave
+	Sampled   float64 `json:"sampled,omitempty"`   // those of them that the measure of service has counted
 	Arrivals  float64 `json:"arrivals,omitempty"`
 	Refusals  tally   `json:"refusals,omitempty"` // of totals.refused
 	Denials   tally   `json:"denials,omitempty"`  // of totals.denied
@@ -48,6 +49,11 @@ func parseBaselines(text string) (byCluster map[string]*baseline) {
 
 // baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.
 func (h *history) baselineMissing() string {
+	// The wait is short, because the change may be the repair of an edge that crashes.
+	if h.Rules.hasBounds() && h.unreadable.present && h.unreadable.lasted < olderAfter {
+		return "reading the edges again: " + h.Err.Error()
+	}
+
 	for _, symptom := range experience.Symptoms() {
 		if h.symptoms[symptom].present && !h.isOlder(symptom) {
 			return "checking whether the symptom " + string(symptom) + " is older than the change"
@@ -85,6 +91,11 @@ func (r *round) baseline(h *history) *baseline {
 	b.Chat = rounded(lifetimeRates.users.accepted)
 	if chat := recent.chat(canarySent); chat >= minArrivals && recent.length > 0 {
 		b.Chat = rounded(chat / recent.length.Seconds())
+	}
+
+	b.Sampled = rounded(recentRates.sampled())
+	if recent.sampled() < minArrivals {
+		b.Sampled = rounded(lifetimeRates.sampled())
 	}
 
 	for _, symptom := range experience.Symptoms() {

@@ -87,18 +87,27 @@ type harm struct {
 // chat returns the number of users' accepted messages. The canary's may have reached another cluster of the
 // region, so the edges' own sample is the lower limit.
 func (p period) chat(canarySent int) float64 {
-	return max(p.all.accepted-float64(canarySent), p.users.accepted-p.mixed)
+	return max(p.all.accepted-float64(canarySent), p.sampled())
 }
 
 // findSilencing describes how users get in, but cannot write; empty: they can. As in a lockout, each refusal looks
 // like the client's fault. So half of the messages must be missing, and new refusals must have taken their place.
 func findSilencing(h *history, p period, before *baseline, canarySent int) string {
-	seconds := p.length.Seconds()
-	expected := before.Chat * seconds
+	scale := p.length.Seconds()
 	if h.users < before.Users {
-		expected *= h.users / before.Users
+		scale *= h.users / before.Users
 	}
-	accepted := p.chat(canarySent)
+
+	// Back ends may send most of the messages, but they hardly count in the sample. Old edges have no sample.
+	text := describeSilencing(p, before, before.Chat*scale, p.chat(canarySent))
+	if text == "" && p.mixed == 0 {
+		text = describeSilencing(p, before, before.Sampled*scale, p.sampled())
+	}
+	return text
+}
+
+// describeSilencing applies the rule of findSilencing to one count of messages.
+func describeSilencing(p period, before *baseline, expected, accepted float64) string {
 	if expected < minArrivals || 2*accepted > expected {
 		return ""
 	}
@@ -109,7 +118,7 @@ func findSilencing(h *history, p period, before *baseline, canarySent int) strin
 
 	for _, reason := range p.denied.reasons() {
 		refused := whole(p.denied[reason])
-		if experience.RefusalsExplain(whole(toExplain), refused, whole(before.Denials[reason]*seconds)) {
+		if experience.RefusalsExplain(whole(toExplain), refused, whole(before.Denials[reason]*p.length.Seconds())) {
 			return fmt.Sprintf("users' messages are refused: %.0f were accepted, %.0f were expected, and %d were refused (reason: %s)", accepted, expected, refused, reason)
 		}
 	}

@@ -31,8 +31,10 @@ type history struct {
 	points  []point       // the oldest first
 	edges   map[string]*edge
 
-	users    float64
-	symptoms map[experience.Symptom]persistence
+	users      float64
+	drained    bool
+	unreadable persistence
+	symptoms   map[experience.Symptom]persistence
 }
 
 // A point has what the cluster's edges had counted by a time, since the history began.
@@ -83,6 +85,16 @@ func (h *history) add(now time.Time, reading Reading, canaries int) {
 	}
 	h.Reading = reading
 	h.elapsed = now.Sub(h.newest().at)
+	h.unreadable.update(reading.Err != nil, h.elapsed, olderAfter)
+
+	// A drained region sends away its users and the canary, so only its symptoms are left to judge.
+	h.drained = false
+	for _, sample := range reading.Edges {
+		h.drained = h.drained || sample.Drained
+	}
+	if h.drained {
+		h.Rules = Rules{AllowLockout: true}
+	}
 
 	// An edge that could not be read may still be there.
 	if reading.Err == nil {

@@ -54,6 +54,8 @@ type Verdict struct {
 	Figures string   // what was measured or is missing, for people
 	Hold    string   // why the rollout must not go on just now; a soak continues meanwhile
 	Before  string   // of an unchanged cluster: the baselines of all such clusters, on one line
+
+	Unproven bool // Broken may have another cause than the change
 }
 
 // A CanaryFunc returns what has happened to the canary messages that a region has sent since a time.
@@ -152,7 +154,7 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 			delete(h.symptoms, experience.Slow)
 			delete(h.symptoms, experience.Late)
 		}
-		if !changedRegions[reading.Region] && reading.Err == nil {
+		if !changedRegions[reading.Region] && reading.Err == nil && !h.drained {
 			r.controls[reading.Region] = append(r.controls[reading.Region], h)
 		}
 	}

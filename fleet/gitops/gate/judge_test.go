@@ -147,6 +147,64 @@ func TestRefusedMessagesFail(t *testing.T) {
 	}
 }
 
+func TestBackEndsDoNotHideRefusedUsers(t *testing.T) {
+	for blocked, want := range map[int]string{100: "failed: users' messages are refused", 0: "passed: "} {
+		w := newWorld(t)
+		w.eu.BackEnd = 1000
+		w.move(func() {
+			w.eu.Replace(0)
+			w.eu.Accepted = 0
+			w.eu.Blocked = blocked
+		})
+		w.want(oneSoak, want)
+	}
+}
+
+// A drained region sends the canary away, like any other client.
+func TestDrainedRegionPasses(t *testing.T) {
+	drain := func(w *world) { *w.eu = gatetest.Edges{Old: w.eu.Old, Drained: true} }
+
+	for name, s := range map[string]scenario{
+		"from the start": {before: drain, within: oneSoak, want: []string{"passed: ", "the region is drained"}},
+		"for a part of the soak": {within: oneSoak, want: []string{"passed: ", "the canary's figures"}, change: func(w *world) {
+			w.at(2*time.Minute, func() {
+				drain(w)
+				w.lostUntil = w.now.Add(3*time.Minute + 20*time.Second)
+			})
+			w.at(5*time.Minute, func() {
+				w.eu.Drained = false
+				w.eu.Canary = canaryRate
+			})
+		}},
+	} {
+		t.Run(name, s.run)
+	}
+}
+
+func TestHoldEnds(t *testing.T) {
+	grow := func(w *world) {
+		w.eu.Replace(0)
+		w.eu.Users = 1300
+	}
+	ended := []string{"failed: ", "the cause is still unclear"}
+
+	for name, s := range map[string]scenario{
+		"the audience grows": {within: 17 * time.Minute, want: ended, change: func(w *world) {
+			grow(w)
+			w.eu.Failed = 10
+		}},
+		"the harm comes and goes": {within: never - every, want: ended, change: func(w *world) {
+			grow(w)
+			for at := time.Duration(0); at < never; at += 9 * time.Minute {
+				w.at(at, func() { w.eu.Failed = 10 })
+				w.at(at+7*time.Minute, func() { w.eu.Failed = 0 })
+			}
+		}},
+	} {
+		t.Run(name, s.run)
+	}
+}
+
 func TestGoodChangePasses(t *testing.T) {
 	passed := []string{"passed: "}
 
@@ -353,6 +411,15 @@ func TestMissingMeasurements(t *testing.T) {
 		},
 	} {
 		t.Run(name, s.run)
+	}
+}
+
+// Without a baseline, a region whose users are locked out looks idle.
+func TestWaveWaitsOutFailedReading(t *testing.T) {
+	w := newWorld(t)
+	w.readErr = errors.New("connection reset")
+	if w.step(); !strings.Contains(w.verdict.Hold, "connection reset") {
+		t.Errorf("got the hold %q, want the reading's error", w.verdict.Hold)
 	}
 }
 

@@ -14,6 +14,8 @@ type Sample struct {
 	Uptime time.Duration // 0: not known
 	CutOff bool          // it has no core node that can serve it, although its pod may be ready
 
+	Drained bool // it sends its clients to other regions, because its own is not active
+
 	// Every release has these. They include canaries, and take any refused command for a failed message.
 	Connections float64
 	Dropped     float64 // connections that the edge has closed although their clients wanted to keep them
@@ -139,6 +141,10 @@ func totalsOf(s Sample, rules Rules) totals {
 	}
 	return t
 }
+
+// sampled returns the accepted messages that the measure of service has counted. It takes one from each sender at a
+// time, so a busy back end weighs no more than a person.
+func (t *totals) sampled() float64 { return t.users.accepted - t.mixed }
 
 // add adds a multiple of other totals.
 func (t *totals) add(other totals, factor float64) {

@@ -22,6 +22,10 @@ const (
 	// maxShared is how long a harm is waited out that unchanged regions have too. All regions share core, so the
 	// change may be its cause after all.
 	maxShared = 5 * time.Minute
+	// maxHold is how long harm is waited out in total. A peak can last for hours, and so can ordinary growth.
+	maxHold = 15 * time.Minute
+	// drainAftermath is how long the canary gets to reconnect to a region that was drained.
+	drainAftermath = time.Minute
 	// maxPause is how long a soak continues while a new period has too few measurements.
 	maxPause = time.Minute
 )
@@ -36,13 +40,16 @@ type trial struct {
 	from        time.Time // where the period for the bounds begins
 	calmFrom    time.Time // the same for the canary's faults, which get no second look
 	disturbed   bool      // in the previous round
+	drained     bool      // in the previous round
 	secondLook  bool      // a bound was broken, and the period has begun again
 	measured    bool      // there have been enough measurements since the soak last had to start again
 	peakAt      time.Time // the last time of a peak
 	sharedAt    time.Time // when unchanged regions last suffered too
 	sharedSince time.Time // zero: no harm is being waited out
 	excused     string    // the harm that is being waited out, with its other cause
-	cutOff      persistence
+
+	held   time.Duration // for how long harm has been waited out in total
+	cutOff persistence
 }
 
 func newTrial(reading Reading, now time.Time) *trial {
@@ -60,11 +67,22 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 	// The delays that an update causes must not count afterwards either.
 	if t.disturbed && !r.disturbed {
 		t.from = r.now
-		t.calmFrom = r.now
+		t.calmFrom = later(t.calmFrom, r.now)
 		t.secondLook = false
 	}
 	t.disturbed = r.disturbed
+
+	// Nor must the messages that the canary has lost to a drain.
+	if t.drained && !h.drained {
+		t.from = r.now.Add(drainAftermath)
+		t.calmFrom = t.from
+	}
+	t.drained = h.drained
+
 	t.notePeak(r, h)
+	if t.excused != "" {
+		t.held += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
+	}
 
 	p := h.since(t.from)
 	var canary CanaryResult
@@ -172,7 +190,8 @@ func (t *trial) notePeak(r *round, h *history) {
 }
 
 // blame fails the change, unless all harms may have another cause. Then the change can be neither trusted nor
-// blamed, and its soak starts again when they have ended.
+// blamed, and its soak starts again when they have ended. If they do not end, only the old version can show whether
+// it does better under the same conditions.
 func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 	var broken []string
 	var excused string
@@ -187,17 +206,22 @@ func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 		return Verdict{Known: true, Broken: broken, Figures: figures}
 	}
 
+	if t.held >= maxHold {
+		why := fmt.Sprintf("%s. After %.0f minutes the cause is still unclear, so the next attempt starts from a new baseline", excused, maxHold.Minutes())
+		return Verdict{Known: true, Broken: []string{why}, Unproven: true, Figures: figures}
+	}
+
 	t.from = r.now
 	t.secondLook = false
 	t.measured = false
-	t.excused = excused
-	return t.wait(excused)
+	t.excused = fmt.Sprintf("%s, so the rollout waits for up to %.0f minutes", excused, maxHold.Minutes())
+	return t.wait(t.excused)
 }
 
 // excuse returns another possible cause of a harm; empty: there is none.
 func (t *trial) excuse(r *round, found harm) string {
 	if !found.lockout && r.now.Sub(t.peakAt) < aftermath {
-		return "the load is much higher than before, so the rollout waits"
+		return "the load is much higher than before"
 	}
 
 	if t.isShared(r, found) {
@@ -211,7 +235,7 @@ func (t *trial) excuse(r *round, found harm) string {
 	if !found.lockout && r.now.Sub(t.sharedSince) >= maxShared {
 		return ""
 	}
-	return "unchanged regions suffer too, so the rollout waits"
+	return "unchanged regions suffer too"
 }
 
 // isShared reports whether most unchanged regions with users have a new harm of the same sort.
@@ -299,7 +323,10 @@ func (t *trial) figures(h *history, p period, canary CanaryResult, older []strin
 	for _, problem := range older {
 		parts = append(parts, "as before the wave, "+problem)
 	}
-	if h.Rules.AllowLockout {
+	switch {
+	case h.drained:
+		parts = append(parts, "the region is drained, so no message was checked")
+	case h.Rules.AllowLockout:
 		parts = append(parts, "lockouts are allowed")
 	}
 	return strings.Join(parts, "; ")

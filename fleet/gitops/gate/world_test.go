@@ -22,6 +22,7 @@ type world struct {
 	soak       time.Duration
 	readErr    error             // of eu's edges
 	canary     gate.CanaryResult // its faults and delays
+	lostUntil  time.Time         // the canary's messages before this time were lost
 
 	now      time.Time
 	judge    *gate.Judge
@@ -102,6 +103,12 @@ func (w *world) account(_ string, since time.Time) gate.CanaryResult {
 	result.Sent = int(max(w.now.Sub(since).Seconds(), 0)) * canaryRate
 	result.Known = result.Sent >= 10
 	result.Figures = "the canary's figures"
+	if w.eu.Drained {
+		result = gate.CanaryResult{Figures: "no canary messages"}
+	}
+	if since.Before(w.lostUntil) {
+		result.Faults = []string{"lost"}
+	}
 	if result.Sent == 0 {
 		result.Delays = nil
 	}

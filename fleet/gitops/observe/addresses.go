@@ -35,7 +35,7 @@ func (c *Cluster) Services(ctx context.Context) (map[string]Service, error) {
 		}
 
 		if Text(o, "spec", "type") == "LoadBalancer" && s.Address == "" {
-			e, err := c.newestEvent(ctx, c.place.Namespace, "involvedObject.kind=Service,type=Warning", func(name string) bool { return name == o.GetName() })
+			e, err := c.newestEvent(ctx, c.place.Namespace, "involvedObject.kind=Service,type=Warning", func(e event) bool { return e.object == o.GetName() })
 			if err != nil {
 				return nil, err
 			}

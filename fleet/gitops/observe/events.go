@@ -30,9 +30,9 @@ func (e event) String() string {
 	}
 }
 
-// newestEvent returns the newest event that matches a field selector and is about a wanted
-// object. It reads all pages, because the API server sorts events by name.
-func (c *Cluster) newestEvent(ctx context.Context, namespace, selector string, wanted func(object string) bool) (newest event, err error) {
+// newestEvent returns the newest event that matches a field selector and is wanted.
+// It reads all pages, because the API server sorts events by name.
+func (c *Cluster) newestEvent(ctx context.Context, namespace, selector string, wanted func(event) bool) (newest event, err error) {
 	page := metav1.ListOptions{FieldSelector: selector, Limit: eventsPerPage}
 	for {
 		list, err := c.client.Resource(events).Namespace(namespace).List(ctx, page)
@@ -43,8 +43,9 @@ func (c *Cluster) newestEvent(ctx context.Context, namespace, selector string, w
 		for i := range list.Items {
 			e := &list.Items[i]
 			at, err := time.Parse(time.RFC3339, cmp.Or(Text(e, "series", "lastObservedTime"), Text(e, "lastTimestamp"), Text(e, "eventTime")))
-			if object := Text(e, "involvedObject", "name"); err == nil && at.After(newest.at) && wanted(object) {
-				newest = event{at, object, oneLine(Text(e, "message")), Text(e, "type") == corev1.EventTypeWarning}
+			found := event{at, Text(e, "involvedObject", "name"), oneLine(Text(e, "message")), Text(e, "type") == corev1.EventTypeWarning}
+			if err == nil && at.After(newest.at) && wanted(found) {
+				newest = found
 			}
 		}
 

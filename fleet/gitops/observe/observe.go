@@ -168,7 +168,7 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 	for i := range list {
 		switch k := &list[i]; {
 		case isPartName(k.GetName()):
-			s.Parts = append(s.Parts, part(k, s.Services))
+			s.Parts = append(s.Parts, c.withMissingSecret(ctx, part(k, s.Services)))
 		case suspended(k) && s.Held == "":
 			s.Held = rollout.SuspendedText("kustomization", c.place.FluxNamespace, c.place.Source)
 		}
@@ -197,9 +197,9 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 	}
 
 	// A shared Flux also has other teams' events.
-	last, err := c.newestEvent(ctx, c.place.FluxNamespace, "", func(object string) bool {
+	last, err := c.newestEvent(ctx, c.place.FluxNamespace, "", func(e event) bool {
 		shared := c.place.Source != fluxSystem
-		return !shared || object == c.place.Source || slices.ContainsFunc(s.Parts, func(p rollout.Part) bool { return p.Name == object })
+		return !shared || e.object == c.place.Source || slices.ContainsFunc(s.Parts, func(p rollout.Part) bool { return p.Name == e.object })
 	})
 	s.Event = last.String()
 	return err

@@ -59,3 +59,40 @@ func TestEdgeWithoutCoreIsCutOff(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainedEdgeIsRead(t *testing.T) {
+	s, err := readSample([]byte(edgePage+"# TYPE barrage_edge_region_left gauge\nbarrage_edge_region_left 1\n"), time.Now())
+	if err != nil || !s.Drained {
+		t.Errorf("got %+v and the error %v, want a drained edge", s, err)
+	}
+}
+
+func TestMissingSecretIsNamed(t *testing.T) {
+	const (
+		pod = `{"apiVersion":"v1","kind":"PodList","items":[{"metadata":{"name":"edge-a"},` +
+			`"status":{"phase":"Pending","containerStatuses":[{"state":{"waiting":{"reason":%q,"message":%q}}}]}}]}`
+		event = `{"apiVersion":"v1","kind":"EventList","items":[{"lastTimestamp":"2026-01-02T03:04:06Z","involvedObject":{"name":"edge-a"},"message":%q}]}`
+
+		notMounted = `MountVolume.SetUp failed for volume "hook" : secret "hook" not found`
+		want       = "edge-a needs the Secret hook, which does not exist; run barrage fleet bootstrap"
+	)
+
+	for name, c := range map[string]struct {
+		reason, message, event string
+		missing                bool
+	}{
+		"in a variable":       {"CreateContainerConfigError", `secret "hook" not found`, "", true},
+		"in a volume":         {"ContainerCreating", "", notMounted, true},
+		"it has been created": {"ImagePullBackOff", "no such image", notMounted, false},
+		"a ConfigMap":         {"CreateContainerConfigError", `configmap "hook" not found`, "", false},
+	} {
+		cluster := responses()
+		cluster["/api/v1/namespaces/barrage/pods"] = fmt.Sprintf(pod, c.reason, c.message)
+		cluster["/api/v1/namespaces/barrage/events"] = fmt.Sprintf(event, c.event)
+
+		edge := api(t, cluster, 0).Status(t.Context()).Parts[2]
+		if edge.NoSecret != c.missing || strings.Contains(edge.Message, want) != c.missing {
+			t.Errorf("%s: got %+v, want a missing Secret: %t", name, edge, c.missing)
+		}
+	}
+}

@@ -66,7 +66,7 @@ type Observation struct {
 	Parts []Part
 	Gate  Gate
 	// UnsuspendedSince is since when the cluster has been known and nothing in it
-	// suspended. Earlier time does not count towards a timeout.
+	// suspended or waiting for a Secret. Earlier time does not count towards a timeout.
 	UnsuspendedSince time.Time
 }
 
@@ -86,9 +86,14 @@ type Part struct {
 	MayPass   bool   `json:"-"` // it has failed in a way that Flux's next retry may fix
 	NoAddress bool   `json:"-"` // one of its load balancers has no address, so it is not ready
 	Queued    bool   `json:"-"` // it only waits for another part
+	NoSecret  bool   `json:"-"` // one of its pods cannot start, because a Secret does not exist
 	// FailingSince is since when it has failed or had no address, without a success in between.
 	FailingSince time.Time `json:"-"`
 }
+
+// awaitsSecret reports whether a rollout waits for the part's Secret. Old pods serve meanwhile. That is not so for
+// core, whose voter must not stay down.
+func (p Part) awaitsSecret() bool { return p.NoSecret && p.Name != corePart }
 
 // SuspendedText says that the part is suspended, and how to resume it.
 func (p Part) SuspendedText() string { return SuspendedText("kustomization", p.Namespace, p.Name) }
@@ -109,6 +114,8 @@ type Gate struct {
 	Figures string   // what was measured or is missing, as a text for people
 	Hold    string   // why the rollout must not go on just now; a soak continues meanwhile
 	Before  string   // of a cluster that has not moved: the service as it is now, for its wave's commit
+
+	Unproven bool // Broken may have another cause than the change
 }
 
 // Kind of an action.
@@ -131,6 +138,7 @@ type Action struct {
 	Clusters []string // that are left to move in it
 	Reason   string   // for people
 	Evidence []string // reasons for a revert, one in each line
+	Unproven bool     // none of them shows that the change is at fault
 	// HealthySince is since when the wave that is waited for has been healthy; zero
 	// if it is not. Pass it to the next call of Decide.
 	HealthySince time.Time
@@ -141,13 +149,18 @@ type Action struct {
 func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, now time.Time) Action {
 	// No moved wave may fail, not even an earlier one.
 	var evidence []string
+	unproven := 0
 	for _, m := range moved {
 		for _, c := range p.clusters(m) {
-			evidence = append(evidence, failures(c, m, seen[c], p.Timeout, now)...)
+			harms := gateFailures(c, m, seen[c])
+			evidence = slices.Concat(evidence, partFailures(c, m, seen[c], p.Timeout, now), harms)
+			if seen[c].Gate.Unproven {
+				unproven += len(harms)
+			}
 		}
 	}
 	if len(evidence) > 0 {
-		return Action{Kind: Revert, Wave: moved[len(moved)-1].Wave, Reason: evidence[0], Evidence: evidence}
+		return Action{Kind: Revert, Wave: moved[len(moved)-1].Wave, Reason: evidence[0], Evidence: evidence, Unproven: unproven == len(evidence)}
 	}
 
 	// Every moved wave must be ready. If Flux is only checking one again, its soak goes on.
@@ -214,8 +227,8 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	return Action{Kind: Move, Wave: nextWave, Clusters: unmovedClusters, HealthySince: healthySince, Reason: "wave " + fmt.Sprint(nextWave+1) + ": " + strings.Join(unmovedClusters, ", ")}
 }
 
-// failures returns the reasons to roll back, if there are any.
-func failures(cluster string, m Moved, o Observation, timeout time.Duration, now time.Time) (reasons []string) {
+// partFailures returns the reasons to roll back that Flux reports.
+func partFailures(cluster string, m Moved, o Observation, timeout time.Duration, now time.Time) (reasons []string) {
 	if !o.Known {
 		return nil // neither healthy nor failed
 	}
@@ -240,8 +253,12 @@ func failures(cluster string, m Moved, o Observation, timeout time.Duration, now
 			reasons = append(reasons, fmt.Sprintf("%s: %s is not ready %s after its move: has applied %s, tried %s: %s", cluster, p.Name, now.Sub(m.At).Round(time.Second), cmp.Or(p.Applied, "nothing"), cmp.Or(p.Attempted, "nothing"), p.Message))
 		}
 	}
+	return reasons
+}
 
-	if o.Gate.Known && applied(m, o) {
+// gateFailures returns the reasons to roll back that the gate has found.
+func gateFailures(cluster string, m Moved, o Observation) (reasons []string) {
+	if o.Known && o.Gate.Known && applied(m, o) {
 		for _, b := range o.Gate.Broken {
 			reasons = append(reasons, cluster+": "+b)
 		}
@@ -290,6 +307,11 @@ func unready(cluster string, m Moved, o Observation) (why string, rechecking boo
 func (m Moved) Unsettled(cluster string, parts []Part) string {
 	if len(parts) == 0 {
 		return cluster + " has no part yet"
+	}
+
+	// Other parts may only wait for this one.
+	if i := slices.IndexFunc(parts, Part.awaitsSecret); i >= 0 && !slices.Contains(m.Revisions, parts[i].Applied) {
+		return fmt.Sprintf("%s: %s: %s", cluster, parts[i].Name, parts[i].Message)
 	}
 
 	for _, p := range parts {

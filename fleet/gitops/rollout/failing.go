@@ -17,10 +17,18 @@ type attempt struct{ cluster, part, applied string }
 // success ends a failure. Time in which a cluster is unknown or suspended does not count.
 func (j *Job) setFailing(seen map[string]Observation, now time.Time) {
 	failing := map[attempt]time.Time{}
+	lackedSecret := map[attempt]bool{}
 	for cluster, o := range seen {
 		parts := make([]Part, len(o.Parts)) // a copy, because the observer may still read o.Parts
 		for i, p := range o.Parts {
 			key := attempt{cluster, p.Name, p.Applied}
+
+			// Flux still reports a failure for a while after a missing Secret is created. So only the timeout counts.
+			if p.awaitsSecret() || j.lackedSecret[key] && !p.Ready {
+				lackedSecret[key] = true
+				p.Failed = false
+			}
+
 			since, wasFailing := j.failing[key]
 			if !wasFailing {
 				since = now
@@ -38,6 +46,7 @@ func (j *Job) setFailing(seen map[string]Observation, now time.Time) {
 		seen[cluster] = o
 	}
 	j.failing = failing
+	j.lackedSecret = lackedSecret
 }
 
 // failingFor returns how long the part has been failing, ignoring any time before countFrom.
@@ -48,14 +57,14 @@ func (p Part) failingFor(countFrom, now time.Time) time.Duration {
 	return min(now.Sub(p.FailingSince), now.Sub(countFrom))
 }
 
-// setUnsuspended sets since when each cluster has been known and not suspended.
+// setUnsuspended sets since when each cluster has been known, not suspended, and not waiting for a Secret.
 func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[string]Observation {
 	if j.unsuspended == nil {
 		j.unsuspended = map[string]time.Time{}
 	}
 
 	for c, o := range seen {
-		blocked := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended })
+		blocked := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended || p.awaitsSecret() })
 		if _, ok := j.unsuspended[c]; blocked || !ok {
 			j.unsuspended[c] = now
 		}

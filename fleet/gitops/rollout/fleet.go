@@ -28,6 +28,9 @@ type Fleet struct {
 	// KeepRaise returns files with the capacity that a commit has added between before and after.
 	// If it is nil, a rollback also undoes raised capacity.
 	KeepRaise func(before, after, files map[string][]byte) (map[string][]byte, error)
+	// Readdressed returns the clusters whose core nodes have moved to Services of their own between two sets of
+	// files; nil: that is not checked.
+	Readdressed func(before, after map[string][]byte) (clusters []string, err error)
 	// Levels returns the levels of the core nodes; nil: they are not checked.
 	Levels func(ctx context.Context) Levels
 	Logf   func(format string, args ...any)

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrLevel means that a version cannot be rolled back, because the previous one would
-// not start.
+// not start, or its core nodes would not find each other.
 var ErrLevel = errors.New("it cannot be rolled back")
 
 // Levels are the levels of the core nodes (docs/guide/upgrading.md, Levels). A version

@@ -16,6 +16,7 @@ type Record struct {
 	Waves              int   // number of waves in total, without the skipped ones
 	Skipped            []int // the fleet file's waves in which nothing changes, in order and counted from 0
 	Level              int   // level that the previous version understands; 0: not known
+	LevelAfter         int   // the same for this version; it is known only once the rollout has ended
 	// Reshapes is true if the rollout changes the core's members or disks. Moved then lists its steps instead
 	// of waves. It must not be undone with a Rollback, which would stop nodes that vote.
 	Reshapes bool
@@ -27,7 +28,8 @@ type Record struct {
 
 	Restored bool // the rollback has restored all files
 	Failed   bool // the version was unhealthy, or was rolled back by hand
-	// ImageReverted is true if the rollout was undone because a person asked for the previous image: in Git, or by command.
+	Kept     bool // it has ended early, and could not be rolled back
+	// ImageReverted is true if the rollout was undone because Git asked for the previous image.
 	ImageReverted bool
 	Evidence      string // from the message of Reverting, or else of Done
 
@@ -143,6 +145,8 @@ func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 		r.Done = commit.Hash
 		r.Evidence = body
 		r.Failed = trailers.Cause == causeFailed
+		r.Kept = trailers.Cause != ""
+		r.LevelAfter = trailers.LevelAfter
 	case r.Reverting == "": // the first commit of a rollback
 		r.Reverting = commit.Hash
 		r.Evidence = body

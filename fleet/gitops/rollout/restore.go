@@ -196,7 +196,12 @@ func (b *Rollback) complete(ctx context.Context, rec *Record, folders []string) 
 		return err
 	}
 
-	c := Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders)), Copies: map[string]string{}, Edits: map[string][]byte{}}
+	verb := "rolled back"
+	if rec.Done == "" && !rec.Failed {
+		verb = "withdrawn"
+	}
+
+	c := Change{Subject: fmt.Sprintf("fleet: %s was %s from %s", rec.Title, verb, clusterNames(folders)), Copies: map[string]string{}, Edits: map[string][]byte{}}
 	for _, folder := range folders {
 		if r.has(folder, r.restoredFiles) { // a repair by hand stays
 			c.Copies[folder] = rec.Base

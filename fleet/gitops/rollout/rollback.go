@@ -20,7 +20,7 @@ type Rollback struct {
 	*Fleet
 	ID        string // of the rollout to undo
 	Evidence  string // the reason for the rollback; one that has already begun keeps its recorded reason
-	Withdrawn bool   // the version has not failed, but is no longer wanted
+	Withdrawn bool   // the version has not failed
 
 	ImageReverted bool // Record.ImageReverted
 

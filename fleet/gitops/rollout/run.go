@@ -44,6 +44,8 @@ type Job struct {
 	Same SameFunc
 	// Dir is the folder of Text, which the first wave then commits. Empty: Text comes from the repository.
 	Dir string
+	// Amended is true if Text has another image than Git's fleet file. The first wave then commits it too.
+	Amended bool
 
 	Again    bool // try a version that has failed
 	Watching bool // take over a rollout that another release of this program has abandoned
@@ -59,6 +61,7 @@ type Job struct {
 	healthySince time.Time
 	unsuspended  map[string]time.Time  // Observation.UnsuspendedSince, by cluster
 	failing      map[attempt]time.Time // Part.FailingSince
+	lackedSecret map[attempt]bool
 }
 
 // Step reads the clusters and acts once. It logs and returns what it waits for;
@@ -265,7 +268,7 @@ func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits 
 	case act.Kind == Wait:
 		return act.Reason, nil
 	case act.Kind == Revert:
-		return j.rollBack(ctx, rec, strings.Join(act.Evidence, "\n"), false)
+		return j.rollBack(ctx, rec, strings.Join(act.Evidence, "\n"), act.Unproven)
 	case sourceErr != nil:
 		return "", sourceErr
 	case len(moved) > 0 && rec.Version != j.Version:
@@ -320,7 +323,7 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 	if first {
 		c.Level = j.levels(ctx).Understood
 		c.Rollout = j.Now().UTC().Format("20060102T150405Z") + "-" + short(j.Version)
-		j.addFleetFile(&c)
+		j.addFleetFile(&c, j.Amended)
 	}
 
 	commit, err := j.promote(ctx, c)
@@ -343,8 +346,8 @@ func (j *Job) promote(ctx context.Context, c Change) (commit string, err error) 
 }
 
 // addFleetFile adds the fleet file to a change, unless it was read from the clusters' branch and so is already there.
-func (j *Job) addFleetFile(c *Change) {
-	if j.Dir != "" || j.Repo.TwoBranches() {
+func (j *Job) addFleetFile(c *Change, amended bool) {
+	if amended || j.Dir != "" || j.Repo.TwoBranches() {
 		c.Folders = append(c.Folders, FleetFile)
 		c.Files[FleetFile] = j.Text
 	}
@@ -361,7 +364,7 @@ func (j *Job) commitWithoutWaves(ctx context.Context, controllerDiffers bool) er
 		j.Logf("every cluster's folder is as described already")
 	}
 
-	j.addFleetFile(&c)
+	j.addFleetFile(&c, false) // image automation would answer each such commit with another
 	if _, err := j.promote(ctx, c); !errors.Is(err, ErrNothing) {
 		return err
 	}
@@ -373,6 +376,7 @@ func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string
 	c := j.finalChange(j.folders(j.clusters()), true)
 	c.Subject = fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title)
 	c.Trailers = rec.ending(endDone, "")
+	c.LevelAfter = j.levels(ctx).Understood
 
 	var figures []string
 	for _, cluster := range j.clusters() {
@@ -396,12 +400,19 @@ func (j *Job) continueRollback(ctx context.Context, rec *Record) (waits string, 
 }
 
 // rollBack begins or continues the rollback of rec. evidence is the reason. withdrawn is true if
-// the version has not failed, but is no longer wanted.
+// the version has not failed, and so may be rolled out again.
 func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdrawn bool) (waits string, err error) {
-	// If it is not known which level the previous version understands, roll back
-	// anyway: the level does not rise before the last wave has soaked.
-	if rec.Reverting == "" && rec.Level > 0 {
-		if err := rec.Returnable(j.levels(ctx)); err != nil {
+	if rec.Reverting == "" {
+		// If it is not known which level the previous version understands, roll back
+		// anyway: the level does not rise before the last wave has soaked.
+		err := j.CheckAddresses(ctx, rec)
+		if err == nil && rec.Level > 0 {
+			err = rec.Returnable(j.levels(ctx))
+		}
+		if err != nil && !errors.Is(err, ErrLevel) {
+			return "", err
+		}
+		if err != nil {
 			return "", j.keep(ctx, rec, fmt.Errorf("%s stays: %w\n%s", rec.Title, err, evidence), withdrawn)
 		}
 	}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ const (
 	trailerEnd      = "Fleet-End"
 	trailerCause    = "Fleet-Cause"
 	trailerLevel    = "Fleet-Level-Before"
+	trailerNewLevel = "Fleet-Level-After"
 	trailerReshape  = "Fleet-Reshape"
 	trailerBefore   = "Fleet-Before"
 	trailerSkipped  = "Fleet-Skipped-Waves"
@@ -53,6 +55,7 @@ type Trailers struct {
 	End            string   // set instead of a wave
 	Cause          string   // with End, unless the version is healthy
 	Level          int      // Record.Level; set for the first wave
+	LevelAfter     int      // Record.LevelAfter; set for the last commit of a healthy rollout
 	Reshapes       bool     // Record.Reshapes
 	Before         string   // Moved.Before
 	ImageReverted  bool     // Record.ImageReverted; set for the first commit of a rollback
@@ -91,6 +94,7 @@ func (t Trailers) text() string {
 	add(t.ImageReverted, trailerReverted, "true")
 	add(t.Reshapes, trailerReshape, "true")
 	add(t.Level > 0, trailerLevel, strconv.Itoa(t.Level))
+	add(t.LevelAfter > 0, trailerNewLevel, strconv.Itoa(t.LevelAfter))
 	return strings.Join(lines, "\n")
 }
 
@@ -146,9 +150,9 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 		t.Skipped = append(t.Skipped, wave-1)
 	}
 
-	if level := values[trailerLevel]; level != "" {
-		if t.Level, err = strconv.Atoi(level); err != nil {
-			return t, "", fmt.Errorf("level %q: want a number", level)
+	for key, level := range map[string]*int{trailerLevel: &t.Level, trailerNewLevel: &t.LevelAfter} {
+		if *level, err = strconv.Atoi(cmp.Or(values[key], "0")); err != nil {
+			return t, "", fmt.Errorf("level %q: want a number", values[key])
 		}
 	}
 	return t, strings.Join(paragraphs[1:last], "\n\n"), nil

@@ -16,9 +16,10 @@ const reportInterval = 2 * time.Second
 // Edges stands for all edges of a cluster. A test sets the exported fields at any time. Core never tells these edges
 // how many users their predecessors had, so they do not notice a lockout that begins with them.
 type Edges struct {
-	Users  int
-	Old    bool // they do not measure the service, like those of 0.4.0
-	CutOff bool
+	Users   int
+	Old     bool // they do not measure the service, like those of 0.4.0
+	CutOff  bool
+	Drained bool
 
 	// Events per second.
 	Arrivals int // as many users leave
@@ -30,6 +31,7 @@ type Edges struct {
 	Garbled  int // connections that are closed as malformed
 	Dropped  int // connections
 	Canary   int // the canary's messages
+	BackEnd  int // messages of the server API, which the measure of service counts as one sender's
 
 	generation int
 	process
@@ -40,6 +42,7 @@ type process struct {
 	uptime  time.Duration
 	counts  experience.Counts
 	canary  uint64
+	backEnd uint64 // without those that counts has
 	dropped int
 	blocked int
 	garbled int
@@ -59,6 +62,11 @@ func (e *Edges) Advance(duration time.Duration) {
 		e.counts.Acks[experience.Bucket(2*time.Second)] += uint64(e.Slow)
 		e.counts.Failed += uint64(e.Failed)
 		e.canary += uint64(e.Canary)
+		e.backEnd += uint64(e.BackEnd)
+		if e.BackEnd > 0 && e.uptime%reportInterval == 0 {
+			e.backEnd--
+			e.counts.Acks[0]++
+		}
 		e.dropped += e.Dropped
 		e.blocked += e.Blocked
 		e.garbled += e.Garbled
@@ -86,16 +94,17 @@ func (e *Edges) Replace(refused int) {
 
 // Samples returns what observe.Cluster.Samples would.
 func (e *Edges) Samples() map[string]gate.Sample {
-	withCanary := e.counts
-	withCanary.Acks[0] += e.canary
+	all := e.counts
+	all.Acks[0] += e.canary + e.backEnd
 
 	sample := gate.Sample{
 		Uptime:      max(e.uptime, time.Second),
 		CutOff:      e.CutOff,
+		Drained:     e.Drained,
 		Connections: float64(e.Users),
 		Dropped:     float64(e.dropped),
-		Counts:      withCanary,
-		Publishes:   messages(withCanary),
+		Counts:      all,
+		Publishes:   messages(all),
 		Denied:      map[string]float64{"blocked": float64(e.blocked)},
 		Dismissed:   map[string]float64{"malformed": float64(e.garbled)},
 	}
