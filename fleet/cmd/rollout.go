@@ -84,7 +84,10 @@ func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
 		}
 
 		runner := &controller.Runner{Options: o.options(), Repo: repo, Fleet: f, Text: text, Dir: filepath.Dir(c.Args[0]), Logf: logf(c)}
-		return runner.Run(ctx)
+		if err := runner.Run(ctx); err != nil {
+			return err
+		}
+		return runner.LeftOut()
 	})
 }
 

@@ -325,7 +325,6 @@ func TestReturnWaitsForQuorum(t *testing.T) {
 func TestReturnBelowLevelIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)
 	onBranch(t, "rendered", func(s *simulation, d draft) {
-		s.levels = rollout.Levels{Used: 4, Understood: 4}
 		d.image = s.newImage("")
 		s.roll(d)
 		s.levels = rollout.Levels{Used: 5, Understood: 5}
@@ -405,13 +404,12 @@ func TestAgainRetriesImageOnce(t *testing.T) {
 			s.Errorf("got %d rollouts, want 2", len(records))
 		}
 
-		// The second failure had a companion, but the first had none.
 		d.origin = 0
 		s.wantNoWave(s.roll(d))
 	})
 }
 
-func TestCompanionOfBadSettingIsNotBarred(t *testing.T) {
+func TestCorrectedSettingDoesNotRetryImage(t *testing.T) {
 	need.Tier(t, need.Slow)
 	onBranches(t, func(s *simulation, d draft) {
 		d.image = s.newImage("")
@@ -419,27 +417,13 @@ func TestCompanionOfBadSettingIsNotBarred(t *testing.T) {
 		s.roll(d)
 		s.wantEverywhere(service{})
 
-		d.origin = 1
-		s.wantNoWave(s.roll(d))
-
 		d.lockout = false
+		s.wantNoWave(s.roll(d))
+		s.wantText(fmt.Sprint(s.err), "raise version.attempt")
+
+		d.attempt++
 		s.roll(d)
 		s.wantEverywhere(d.service)
-	})
-}
-
-// The gate has missed this image's fault, so it would not stop a second rollout.
-func TestOtherSettingDoesNotUndoRollbackByHand(t *testing.T) {
-	need.Tier(t, need.Slow)
-	onBranch(t, "rendered", func(s *simulation, d draft) {
-		d.image = s.newImage("")
-		d.origin = 1
-		s.roll(d)
-		s.rollBackByHand()
-
-		d.origin = 2
-		s.wantNoWave(s.roll(d))
-		s.wantText(fmt.Sprint(s.err), "the image 1.0.1 stays out")
 	})
 }
 
@@ -459,15 +443,55 @@ func TestRunningImageIsNotBarred(t *testing.T) {
 	})
 }
 
-// With one branch, the rollback reverts the setting, so the commit of image automation looks like a repair.
-func TestImageAutomationDoesNotRetry(t *testing.T) {
-	need.Tier(t, need.Slow)
-	synctest.Test(t, func(t *testing.T) {
-		s := newSimulation(t, 1, "main")
-		d := firstDraft()
-		d.fluxImages = true
-		s.start(d)
+// withImageAutomation is onBranches for a fleet with flux.images.
+func withImageAutomation(t *testing.T, story func(s *simulation, d draft)) {
+	t.Helper()
+	for _, branch := range []string{"main", "rendered"} {
+		t.Run(branch, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSimulation(t, 1, branch)
+				d := firstDraft()
+				d.fluxImages = true
+				s.start(d)
+				story(s, d)
+			})
+		})
+	}
+}
 
+func TestImageAutomationDoesNotBlockChanges(t *testing.T) {
+	need.Tier(t, need.Slow)
+	withImageAutomation(t, func(s *simulation, d draft) {
+		d.image = s.newImage("gate@eu-1")
+		s.roll(d)
+		s.faults[d.image] = ""
+
+		d.origin = 1
+		plan := s.plan(d)
+		s.wantText(strings.Join(plan.Lines(), "\n"), "note: the image 1.0.1 stays out")
+		s.wantText(strings.Join(plan.Lines(), "\n"), "wave 1: update eu-1")
+
+		// With one branch, the first wave commits the healthy image, and Flux writes the failed one again.
+		s.merge(d)
+		s.until("soaking")
+		s.restart()
+		s.roll(d)
+		s.wantEverywhere(service{origin: 1})
+		s.wantText(fmt.Sprint(s.err), "raise version.attempt")
+
+		d.origin = 0
+		s.wantNoWave(s.roll(d))
+		s.wantEverywhere(service{})
+
+		d.attempt++
+		s.roll(d)
+		s.wantEverywhere(d.service)
+	})
+}
+
+func TestImageAutomationRetriesNothing(t *testing.T) {
+	need.Tier(t, need.Slow)
+	withImageAutomation(t, func(s *simulation, d draft) {
 		d.image = s.newImage("")
 		d.lockout = true
 		s.roll(d)
@@ -476,6 +500,107 @@ func TestImageAutomationDoesNotRetry(t *testing.T) {
 		rewritten.image = d.image
 		s.wantNoWave(s.roll(rewritten))
 		s.wantEverywhere(service{})
-		s.wantText(fmt.Sprint(s.err), "remove its $imagepolicy comments")
+		s.wantText(fmt.Sprint(s.err), "the image 1.0.1 stays out")
+
+		if records, _ := s.watcher.Repo.Rollouts(); len(records) != 1 {
+			s.Errorf("got %d rollouts, want 1", len(records))
+		}
 	})
+}
+
+func TestRevertedRolloutIsCalledWithdrawn(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.origin = 1
+		s.merge(d)
+		s.until("soaking")
+		s.wantText(s.roll(firstDraft()), "fleet: 1.0.0 was withdrawn from eu-1")
+	})
+}
+
+func TestReturnWithoutCoreNeedsProofOfLevel(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for name, c := range map[string]struct {
+		understood int // by the new image
+		after      time.Duration
+		settings   string
+		returns    bool
+	}{
+		"the level may have risen":     {understood: 5, after: 2 * time.Hour},
+		"the image has no newer level": {understood: 4, after: 2 * time.Hour, returns: true},
+		"it is too early for a rise":   {understood: 5, returns: true},
+		"the level may rise at once":   {understood: 5, settings: "core: {config: {level_after: 0s}}\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBranch(t, "rendered", func(s *simulation, d draft) {
+				d.image = s.newImage("")
+				d.more = c.settings
+				s.merge(d)
+				s.until("soaking")
+				s.levels.Understood = c.understood
+				s.rest()
+
+				time.Sleep(c.after)
+				s.levels = rollout.Levels{}
+				commits := s.roll(firstDraft())
+				if !c.returns {
+					s.wantEverywhere(d.service)
+					s.wantText(fmt.Sprint(s.err), "no core node reports its level")
+
+					// The controller asks again without a new commit.
+					s.levels = rollout.Levels{Used: 4, Understood: 5}
+					s.rest()
+				}
+				s.wantNoWave(commits)
+				s.wantEverywhere(service{})
+			})
+		})
+	}
+}
+
+func TestHarmDuringPeakIsComparedAgain(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranches(t, func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		s.merge(d)
+		s.until("wave 1 is healthy; soaking")
+
+		s.clusters[eu].users.Users *= 3
+		s.clusters[eu].users.Failed = 10
+		s.rest()
+
+		s.wantText(strings.Join(s.model.subjects, "\n"), "was withdrawn from eu-1")
+		s.wantEverywhere(d.service)
+	})
+}
+
+func TestWaveWaitsForSecret(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		s.merge(d)
+		s.until("moved to")
+
+		s.clusters[eu].noSecret = true
+		s.clusters[eu].edge.Message = "it needs a Secret"
+		for range time.Hour / tickLength {
+			s.tick()
+		}
+		s.wantText(s.waits, "eu-1: barrage-edge: it needs a Secret")
+
+		s.clusters[eu].noSecret = false
+		s.rest()
+		s.wantEverywhere(d.service)
+	})
+}
+
+func TestRollbackKeepsAddressesThatCoreUses(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for fault, want := range map[string]string{"gate@eu-1": "1.0.1 stays, because it cannot be rolled back", "core@eu-1": "was rolled back from eu-1"} {
+		onBranch(t, "rendered", func(s *simulation, d draft) {
+			d.image = s.newImage(fault)
+			d.balanced = true
+			s.wantText(s.roll(d), want)
+		})
+	}
 }

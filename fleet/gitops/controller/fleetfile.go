@@ -125,7 +125,8 @@ func addValues(found map[string]string, path string, v reflect.Value) {
 	}
 }
 
-// checkMerged returns an error unless text has the same values as the fleet file on the source branch.
+// checkMerged returns an error unless text has the same values as the fleet file on the source branch,
+// with its image or with the fallback for it.
 func checkMerged(repo *rollout.Repo, text []byte) error {
 	wanted, err := repo.Wanted()
 	if err != nil {
@@ -133,7 +134,12 @@ func checkMerged(repo *rollout.Repo, text []byte) error {
 	}
 
 	same, err := equalExcept(text, wanted, func(*spec.Fleet) {})
-	if err == nil && !same {
+	if err != nil || same {
+		return err
+	}
+
+	amended, _, err := withFallback(repo, wanted)
+	if err == nil && !SameValues(text, amended) {
 		err = fmt.Errorf("the branch %s has another fleet file; merge your change there, or run git pull", repo.Source)
 	}
 	return err

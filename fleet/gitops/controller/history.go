@@ -2,8 +2,11 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/change"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
@@ -22,7 +25,7 @@ type history struct {
 // A barredError says why the earlier rollouts forbid a fleet file.
 type barredError struct {
 	change.Refusal
-	kind     error // rollout.ErrReverted or rollout.ErrLevel
+	kind     error // rollout.ErrReverted, rollout.ErrLevel or errLevelUnknown
 	evidence string
 }
 
@@ -44,102 +47,103 @@ type attempt struct {
 
 // Failure returns an error if the fleet file, or its image, has failed and nobody has asked for a retry.
 func (h history) Failure() error {
-	running, err := healthyFleet(h.repo)
+	a, err := h.barringImage()
 	if err != nil {
 		return err
 	}
+	if a.Record != nil {
+		return h.imageBarred(a)
+	}
 
-	// Only the newest rollout of the fleet file counts, and only those of the image since it was last healthy.
-	fileJudged := false
-	imageJudged := running != nil && running.Version.Digest == h.fleet.Version.Digest
-	for _, rec := range h.repo.Attempts() {
-		if fileJudged && imageJudged {
-			break
-		}
-		a := attempt{Record: rec, to: parseEarlier(h.repo.Describing(rec))}
-		if rec.Reshapes || a.to == nil || a.to.Version.Digest != h.fleet.Version.Digest {
-			continue
-		}
-		if a.from, err = fleetAt(h.repo, rec.Base); err != nil {
+	// Only the newest rollout of the fleet file counts.
+	for a, err := range h.attemptsOfImage {
+		if err != nil {
 			return err
 		}
 
 		// Other capacity alone is no reason to try a failed setting again.
 		sameSettings := maps.Equal(rolledOut(a.to.WithCapacityOf(h.fleet)), rolledOut(h.fleet))
-		sameFile := rec.Version == h.version || sameSettings && !a.isRepairedBy(h.fleet)
-		if sameFile && !fileJudged && rec.Failed {
-			return a.barred("version.attempt", rec.Title, "change the fleet file")
+		sameFile := a.Version == h.version || sameSettings && !a.isRepairedBy(h.fleet)
+		switch {
+		case sameFile && a.Failed:
+			return a.barred("version.attempt", a.Title, "change the fleet file, raise version.attempt, or try again with --again")
+		case sameFile:
+			return nil
 		}
-		fileJudged = fileJudged || sameFile
-
-		if !imageJudged && h.barsImage(a) {
-			return a.barred("version.digest", "the image "+rec.Title+" stays out: it", h.imageRemedy())
-		}
-		imageJudged = imageJudged || !rec.Failed && rec.Reverting == ""
 	}
 	return nil
 }
 
-func (h history) imageRemedy() string {
+// attemptsOfImage yields the rollouts with the fleet file's image, the newest first.
+func (h history) attemptsOfImage(yield func(attempt, error) bool) {
+	for _, rec := range h.repo.Attempts() {
+		to := parseEarlier(h.repo.Describing(rec))
+		if rec.Reshapes || to == nil || to.Version.Digest != h.fleet.Version.Digest {
+			continue
+		}
+
+		from, err := fleetAt(h.repo, rec.Base)
+		if !yield(attempt{Record: rec, from: from, to: to}, err) {
+			return
+		}
+	}
+}
+
+// barringImage returns the rollout that keeps the fleet file's image out. Its Record is nil if there is none.
+func (h history) barringImage() (attempt, error) {
+	running, err := healthyFleet(h.repo)
+	if err != nil || running != nil && running.Version.Digest == h.fleet.Version.Digest {
+		return attempt{}, err
+	}
+
+	// Only the rollouts since the image was last healthy count.
+	for a, err := range h.attemptsOfImage {
+		if err != nil || !a.Failed && a.Reverting == "" {
+			return attempt{}, err
+		}
+
+		alreadyRan := a.from != nil && a.from.Version.Digest == a.to.Version.Digest
+		retried := h.fleet.Version.Attempt > a.to.Version.Attempt
+		if !alreadyRan && !retried && (a.Failed || a.ImageReverted) {
+			return a, nil
+		}
+	}
+	return attempt{}, nil
+}
+
+// imageBarred returns the error for an image that a rollout keeps out.
+func (h history) imageBarred(a attempt) *barredError {
+	other := "name another image"
 	if h.fleet.Flux.Images { // Flux would undo a mere revert
-		return "publish a newer image, name the running one and remove its $imagepolicy comments"
+		other = "publish a newer image"
 	}
-	return "name another image"
+	remedy := "to retry it, also with corrected settings, raise version.attempt or try again with --again; or " + other
+	return a.barred("version.digest", "the image "+a.Title+" stays out: it", remedy)
 }
 
-// barsImage reports whether a rollout of the fleet file's image keeps that image out.
-func (h history) barsImage(a attempt) bool {
-	alreadyRan := a.from != nil && a.from.Version.Digest == a.to.Version.Digest
-	retried := h.fleet.Version.Attempt > a.to.Version.Attempt
-	switch {
-	case alreadyRan, retried:
-		return false
-	case a.ImageReverted:
-		return true
-	case !a.Failed:
-		return false
-	}
-
-	// With one branch, the rollback has reverted the settings, and image automation then writes the image again.
-	// Nobody has decided that the settings were at fault.
-	rewritten := h.fleet.Flux.Images && !h.repo.TwoBranches() && a.from != nil && maps.Equal(settings(a.from.WithCapacityOf(h.fleet)), settings(h.fleet))
-	return rewritten || !a.isRepairedBy(h.fleet)
-}
-
-// isRepairedBy reports whether f changes one of the settings that the rollout has changed. If the rollout has failed,
-// that setting may have been the cause.
+// isRepairedBy reports whether f changes a bound that the rollout has lowered. If the rollout has failed,
+// that bound may have been the cause.
 func (a attempt) isRepairedBy(f *spec.Fleet) bool {
 	if a.from == nil {
 		return false
 	}
 
-	// Of the capacity, the waves have brought only the bounds that are lower.
-	from := a.from.WithCapacityOf(a.to)
-	for _, c := range from.Clusters() {
-		_, before := a.from.Cluster(c.Name)
-		c.Min = max(c.Min, before.Min)
-		c.Max = max(c.Max, before.Max)
-	}
-
-	before := settings(from)
-	failed := settings(a.to)
-	next := settings(f)
-	for _, keys := range []map[string]string{before, failed} {
-		for key := range keys {
-			if before[key] != failed[key] && next[key] != failed[key] {
-				return true
-			}
+	return slices.ContainsFunc(a.to.Clusters(), func(failed *spec.Cluster) bool {
+		_, before := a.from.Cluster(failed.Name)
+		_, next := f.Cluster(failed.Name)
+		if before == nil || next == nil {
+			return false
 		}
-	}
-	return false
+		return failed.Min < before.Min && next.Min != failed.Min || failed.Max < before.Max && next.Max != failed.Max
+	})
 }
 
 // barred returns the error for a fleet file that asks for what has failed. subject names that.
-func (a attempt) barred(key, subject, remedy string) error {
+func (a attempt) barred(key, subject, remedy string) *barredError {
 	e := &barredError{kind: rollout.ErrReverted, evidence: a.Evidence}
 	e.Key = key
 	e.Cause = fmt.Sprintf("%s was rolled back by %.12s", subject, a.Reverting)
-	e.Remedy = remedy + ", raise version.attempt, or try again with --again"
+	e.Remedy = remedy
 
 	if a.Reverting == "" {
 		e.kind = rollout.ErrLevel
@@ -186,13 +190,10 @@ func (h history) Undoes(ctx context.Context) (*rollout.Record, error) {
 
 // checkLevel returns the record of a rollout if the image before it can read core's data.
 func (h history) checkLevel(ctx context.Context, a attempt) (*rollout.Record, error) {
-	if a.from.Version.Digest == a.to.Version.Digest {
-		return a.Record, nil
-	}
-
 	levels := h.levels(ctx)
+	err := a.checkReturn(levels, time.Now())
 	switch {
-	case a.Returnable(levels) == nil:
+	case err == nil:
 		return a.Record, nil
 	case a.Level == 0:
 		return nil, nil // it is not recorded, so the first wave has to show it
@@ -202,6 +203,11 @@ func (h history) checkLevel(ctx context.Context, a attempt) (*rollout.Record, er
 	e.Key = "version.digest"
 	e.Cause = fmt.Sprintf("%s cannot be rolled back: core nodes use level %d, and this image understands level %d and would not start", a.Title, levels.Used, a.Level)
 	e.Remedy = "roll out a newer version instead"
+	if errors.Is(err, errLevelUnknown) {
+		e.kind = errLevelUnknown
+		e.Cause = fmt.Sprintf("the return from %s waits: %v", a.Title, errLevelUnknown)
+		e.Remedy = levelUnknownRemedy
+	}
 	return nil, e
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/gitops/change"
 	"github.com/barrage-im/barrage/fleet/gitops/quorum"
 	"github.com/barrage-im/barrage/fleet/gitops/render"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
@@ -25,7 +26,7 @@ func (o Options) job(repo *rollout.Repo, obs *observer, files render.Files, logf
 		Manifests: rollout.Manifests{Files: files, LevelPins: render.LevelPins(f, pinReason)},
 		Version:   rolloutVersion(f, files),
 		Title:     f.Version.Tag,
-		Same:      sameRollout,
+		Same:      continuesIn(repo),
 		Again:     o.Again,
 	}
 
@@ -74,6 +75,7 @@ func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...a
 		},
 		IgnoreQuorum: o.IgnoreQuorum,
 		KeepRaise:    keepRaise,
+		Readdressed:  readdressed,
 	}
 
 	if o.standIn != nil {
@@ -81,6 +83,16 @@ func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...a
 		o.standIn.replaceCore(&fleet)
 	}
 	return fleet
+}
+
+// readdressed implements rollout.Fleet.Readdressed.
+func readdressed(before, after map[string][]byte) ([]string, error) {
+	oldLayout, errOld := change.Read(before)
+	newLayout, errNew := change.Read(after)
+	if err := cmp.Or(errOld, errNew); err != nil {
+		return nil, err
+	}
+	return oldLayout.Readdressed(newLayout), nil
 }
 
 // dependencyWaits is the extra time that a wave needs if Flux runs with its default flags. Up to four

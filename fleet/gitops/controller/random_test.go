@@ -68,7 +68,9 @@ func drawSimulation(t *testing.T, seed uint64) *simulation {
 		s.addVoters(s.clusters[large])
 	}
 
-	s.start(firstDraft())
+	first := firstDraft()
+	first.fluxImages = seed%3 == 0
+	s.start(first)
 	s.calm = false
 	s.upgrades = true
 	return s

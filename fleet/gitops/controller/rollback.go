@@ -18,7 +18,7 @@ type Rollback struct {
 	Access
 	Every        time.Duration // between two steps
 	IgnoreQuorum bool
-	// Unchecked skips the check of the core nodes' level. If no cluster can be read, it restores all files at once.
+	// Unchecked skips the checks of the core nodes' level and addresses. If no cluster can be read, it restores all files at once.
 	Unchecked bool
 
 	Logf      func(format string, args ...any) // the steps that undo a reshaping
@@ -62,15 +62,7 @@ func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 		return &RollbackResult{Reshaped: true}, nil
 	}
 
-	// The old version could not start if core already uses a level (of data formats) that it does not understand.
-	if !b.Unchecked && !newest.Restored {
-		if err := newest.Returnable(levels(ctx, f, b.Kubeconfig)); err != nil {
-			return nil, err
-		}
-	}
-
-	// A person has found what the gate has missed. So another setting must not bring the image back.
-	if err := b.restore(ctx, repo, f, &rollout.Rollback{ID: newest.ID, Evidence: why, ImageReverted: true}); err != nil {
+	if err := b.restore(ctx, repo, f, newest, why); err != nil {
 		return nil, err
 	}
 
@@ -104,14 +96,19 @@ func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
 
 // restore runs a rollback until it ends. It acts on the clusters that the repository has files for,
 // which may differ from those in the fleet file.
-func (b *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, back *rollout.Rollback) error {
+func (b *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, rec *rollout.Record, why string) error {
 	s, err := b.Survey(repo, f)
 	if err != nil {
 		return err
 	}
 	f, _ = s.Waves()
 	fleet := Options{Access: b.Access, IgnoreQuorum: b.IgnoreQuorum}.fleet(repo, &observer{fleet: f, kubeconfig: b.Kubeconfig}, b.Progressf)
-	back.Fleet = &fleet
+	back := &rollout.Rollback{Fleet: &fleet, ID: rec.ID, Evidence: why}
+	if !b.Unchecked && !rec.Restored {
+		if err := checkRollback(ctx, &fleet, rec); err != nil {
+			return err
+		}
+	}
 
 	isKnown := func(r ClusterStatus) bool { return r.Known }
 	if !b.Unchecked || slices.ContainsFunc(ReadClusters(ctx, f, b.Kubeconfig), isKnown) {
@@ -128,6 +125,22 @@ func (b *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Flee
 		}
 		return waits, err
 	})
+}
+
+// checkRollback returns an error if core might not work with the files from before a rollout.
+func checkRollback(ctx context.Context, fleet *rollout.Fleet, rec *rollout.Record) error {
+	if rec.Reverting == "" {
+		if err := fleet.CheckAddresses(ctx, rec); err != nil {
+			return err
+		}
+	}
+
+	from, err := fleetAt(fleet.Repo, rec.Base)
+	if err != nil {
+		return err
+	}
+	a := attempt{Record: rec, from: from, to: parseEarlier(fleet.Repo.Describing(rec))}
+	return a.checkReturn(fleet.Levels(ctx), time.Now())
 }
 
 // reshapeBack undoes a rollout that has changed nodes or disks, by rolling out the previous fleet file.

@@ -27,6 +27,8 @@ type Runner struct {
 	Logf    func(format string, args ...any)
 	Survey  *Survey // compares Fleet with the repository; it is replaced if it is nil or out of date
 
+	leftOut *barredError // set if Text has a fallback in place of the image that was asked for
+
 	watching       bool   // a Watcher runs it
 	rollbackReason string // set if it undoes a reshaping
 
@@ -58,7 +60,27 @@ func (r *Runner) Run(ctx context.Context) error {
 		}
 	}
 
+	text, leftOut, err := chooseImage(r.Repo, r.Text, r.Options.Again)
+	if err != nil {
+		return err
+	}
+	if leftOut != nil {
+		r.Logf("%s", leftOut)
+		r.leftOut = leftOut
+		r.Text = text
+		r.Fleet = parseEarlier(text)
+		r.Survey = nil
+	}
+
 	return rollout.Repeat(ctx, r.Options.Every, r.Step)
+}
+
+// LeftOut returns an error if the fleet file is rolled out without its image.
+func (r *Runner) LeftOut() error {
+	if r.leftOut == nil {
+		return nil
+	}
+	return r.leftOut
 }
 
 // Step acts once, and returns what it waits for; empty: there is nothing left to do.
@@ -108,6 +130,7 @@ func (r *Runner) step(ctx context.Context) (waits string, err error) {
 
 	// The waves come first.
 	if r.job != nil {
+		r.job.Amended = r.leftOut != nil
 		waits, err = r.job.Step(ctx)
 		if errors.Is(err, rollout.ErrStale) || errors.Is(err, errOldPlan) {
 			r.plan = nil

@@ -36,6 +36,7 @@ type draft struct {
 	bounds     [5]bounds // by the index of the cluster
 	event      int       // size of the announced event; 0: there is none
 	fluxImages bool
+	balanced   bool   // the voter of eu-1 has a load balancer
 	more       string // further keys
 	invalid    bool
 }
@@ -86,8 +87,13 @@ edge: {jwks: "https://id.example.com/keys", audience: [%s], origins: ["https://o
 		if strings.HasSuffix(c.name, "-1") {
 			text = fmt.Appendf(text, "- name: %s\n  clusters:\n", c.region())
 		}
-		text = fmt.Appendf(text, "  - {name: %s, domain: %[1]s.example.com, voters: %d, min: %d, max: %d, processes: {edge: {env: {LOCAL: local-%d}}}}\n",
-			c.name, len(c.voters), d.bounds[i].min, d.bounds[i].max, d.in(c.name).local)
+
+		addresses := ""
+		if d.balanced && i == 0 {
+			addresses = `, core: ["core-eu.example.com:7000"]`
+		}
+		text = fmt.Appendf(text, "  - {name: %s, domain: %[1]s.example.com, voters: %d, min: %d, max: %d, processes: {edge: {env: {LOCAL: local-%d}}}%s}\n",
+			c.name, len(c.voters), d.bounds[i].min, d.bounds[i].max, d.in(c.name).local, addresses)
 	}
 
 	s.drafts[string(text)] = d

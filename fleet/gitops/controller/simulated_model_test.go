@@ -17,7 +17,7 @@ type try struct {
 type model struct {
 	healthy []try        // the services that have run everywhere and were not rolled back, the oldest first
 	failed  map[try]bool // with the bounds that ran before
-	barred  map[int]int  // the attempt at which an image has failed alone or was reverted
+	barred  map[int]int  // the attempt at which an image has failed or was reverted
 	undone  map[int]bool // the images of the rollouts that were rolled back
 
 	current      *modelRollout // the rollout whose waves are moving; nil if there is none
@@ -50,10 +50,13 @@ func (s *simulation) checkCommit(branch, before, after string) error {
 	s.model.subjects = append(s.model.subjects, subject)
 
 	// With one branch, the commit may have changed the fleet file.
-	wanted := s.wanted()
+	source := s.remote.Head("main")
 	if s.branch == "main" {
-		wanted = s.draftAt(before)
+		source = before
 	}
+	wanted := s.draftAt(source)
+	named := wanted.image
+	wanted = s.withAllowedImage(wanted)
 
 	switch {
 	case branch != s.branch && !strings.Contains(subject, "rollouts are"):
@@ -66,8 +69,12 @@ func (s *simulation) checkCommit(branch, before, after string) error {
 		s.checkWave(wanted, strings.Split(wavePattern.FindStringSubmatch(subject)[1], ", "), before, after)
 	case strings.HasSuffix(subject, "is healthy"):
 		s.checkDone(wanted, after)
+	case strings.HasSuffix(subject, "cannot be rolled back"):
+		if !wanted.balanced {
+			s.Fatal("nothing stands in the way of a rollback")
+		}
 	case strings.Contains(commit.Message, "Fleet-End:"):
-		s.checkRollback(wanted, commit.Message, before, after)
+		s.checkRollback(wanted, named, commit.Message, before, after)
 	}
 
 	for i, c := range s.clusters {
@@ -83,6 +90,15 @@ func (s *simulation) checkCommit(branch, before, after string) error {
 		return errors.New("the response was lost")
 	}
 	return nil
+}
+
+// withAllowedImage returns what may be rolled out of a fleet file, if image automation keeps writing a barred image into it.
+func (s *simulation) withAllowedImage(d draft) draft {
+	if failedAt, barred := s.model.barred[d.image]; barred && d.fluxImages && d.attempt <= failedAt {
+		d.image = s.model.healthy[len(s.model.healthy)-1].image
+		s.fleetFile(d) // the controller may commit it
+	}
+	return d
 }
 
 func (s *simulation) checkCapacity(wanted draft) {
@@ -123,7 +139,7 @@ func (s *simulation) checkWave(wanted draft, names []string, before, after strin
 			s.Fatalf("%+v has failed", wanted)
 		case barred && wanted.attempt <= failedAt && wanted.image != m.healthy[n-1].image:
 			s.Fatalf("image %d comes back", wanted.image)
-		case n > 1 && m.healthy[n-2].service == wanted.service && wanted.more == "" && s.levels.Used == 0:
+		case n > 1 && m.healthy[n-2].service == wanted.service && wanted.more == "" && s.levels == firstLevels:
 			s.Fatalf("the return to %+v goes through waves", wanted.service)
 		}
 	}
@@ -176,10 +192,11 @@ func (s *simulation) checkDone(wanted draft, after string) {
 	m.current = nil
 }
 
-func (s *simulation) checkRollback(wanted draft, message, before, after string) {
+// checkRollback checks a commit of a rollback. named is the image in Git's fleet file.
+func (s *simulation) checkRollback(wanted draft, named int, message, before, after string) {
 	m := &s.model
 	if beginPattern.MatchString(message) {
-		s.beginRollback(wanted, strings.Contains(message, "Fleet-Cause: failed"), before)
+		s.beginRollback(wanted, named, message, before)
 	}
 
 	healthy := m.healthy[len(m.healthy)-1].service
@@ -197,8 +214,9 @@ func (s *simulation) checkRollback(wanted draft, message, before, after string) 
 }
 
 // beginRollback checks the reason for a rollback, and notes what must stay out from now on.
-func (s *simulation) beginRollback(wanted draft, failed bool, before string) {
+func (s *simulation) beginRollback(wanted draft, named int, message, before string) {
 	m := &s.model
+	failed := strings.Contains(message, "Fleet-Cause: failed")
 	undone := m.current
 	m.current = nil
 	if undone == nil { // it has finished
@@ -213,22 +231,20 @@ func (s *simulation) beginRollback(wanted draft, failed bool, before string) {
 	d := undone.draft
 	m.undone[d.image] = true
 	healthy := m.healthy[len(m.healthy)-1].service
-	onlyImage := healthy
-	onlyImage.image = d.image
 	newImage := d.image != healthy.image
 
 	if failed && !undone.lowers && d.service != healthy {
 		m.failed[try{d.service, d.attempt}] = true
 	}
-	if newImage && (failed && d.service == onlyImage && !undone.lowers || !failed && wanted.image == healthy.image && !wanted.invalid) {
-		m.barred[d.image] = d.attempt
+	if newImage && (failed || named == healthy.image && !wanted.invalid) {
+		m.barred[d.image] = max(m.barred[d.image], d.attempt)
 	}
 
 	stillWanted := wanted.service == d.service && wanted.attempt == d.attempt && wanted.more == d.more
 	for i := range s.clusters {
 		stillWanted = stillWanted && wanted.bounds[i].min >= d.bounds[i].min && wanted.bounds[i].max >= d.bounds[i].max
 	}
-	if !failed && stillWanted && undone.release == s.release {
+	if !failed && stillWanted && undone.release == s.release && !strings.Contains(message, "the cause is still unclear") {
 		s.Fatalf("%+v is withdrawn at %s, although Git asks for it", d, before)
 	}
 }

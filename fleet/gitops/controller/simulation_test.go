@@ -23,6 +23,8 @@ import (
 // tickLength is the time between two steps of the controller.
 const tickLength = 20 * time.Second
 
+var firstLevels = rollout.Levels{Used: 4, Understood: 4}
+
 // A simulation runs a Watcher on real fleet files and a repository in memory, inside a synctest bubble. It plays Flux,
 // Kubernetes and the users, and checks every commit and every restart of a voter against what the clusters really run.
 type simulation struct {
@@ -32,8 +34,8 @@ type simulation struct {
 	branch   string
 	soak     time.Duration
 	shards   []quorum.Shard
-	shown    bool // the controller knows the shards
-	levels   rollout.Levels
+	shown    bool           // the controller knows the shards
+	levels   rollout.Levels // zero: no core node responds
 	clusters []*simulatedCluster
 	calm     bool // nothing happens at random
 
@@ -63,6 +65,7 @@ type simulatedCluster struct {
 	runs        service
 	voters      []*simulatedVoter
 	unreachable bool
+	noSecret    bool // new edges wait for one
 	users       gatetest.Edges
 }
 
@@ -78,7 +81,7 @@ func newSimulation(t *testing.T, seed uint64, branch string) *simulation {
 	s := &simulation{
 		T: t, random: rand.New(rand.NewPCG(seed, 0)), remote: gittest.NewMemory(time.Now), branch: branch, soak: time.Minute, calm: true,
 		faults: map[int]string{}, drafts: map[string]draft{}, folders: map[string]folder{},
-		shards: []quorum.Shard{{Voters: []string{"eu-1-0", "us-1-0", "ap-1-0"}}},
+		shards: []quorum.Shard{{Voters: []string{"eu-1-0", "us-1-0", "ap-1-0"}}}, levels: firstLevels,
 	}
 	s.setClusters("eu-1", "us-1", "ap-1")
 	return s
@@ -201,7 +204,8 @@ func (s *simulation) tick() bool {
 	s.waits, s.err = s.watcher.Step(s.Context())
 
 	expected := []error{nil, rollout.ErrReverted, rollout.ErrOutdated, rollout.ErrIncomplete, rollout.ErrLevel}
-	if !slices.ContainsFunc(expected, func(e error) bool { return errors.Is(s.err, e) }) && !s.model.lostResponse && !strings.Contains(s.err.Error(), "tpyo") {
+	isExpected := slices.ContainsFunc(expected, func(e error) bool { return errors.Is(s.err, e) })
+	if !isExpected && !s.model.lostResponse && s.levels.Used > 0 && !strings.Contains(s.err.Error(), "tpyo") {
 		s.Fatal(s.err)
 	}
 
@@ -233,7 +237,11 @@ func (s *simulation) reconcile(c *simulatedCluster) {
 			s.replaceEdges(c)
 		}
 		c.edge.starting = max(c.edge.starting-1, 0)
-		s.report(c, &c.edge, c.edge.starting == 0 && s.faults[c.runs.image] != "edge@"+c.name)
+		s.report(c, &c.edge, c.edge.starting == 0 && s.faults[c.runs.image] != "edge@"+c.name && !c.noSecret)
+		c.edge.NoSecret = c.noSecret
+		if c.noSecret {
+			c.edge.starting = 4
+		}
 	}
 
 	c.users.Advance(tickLength)

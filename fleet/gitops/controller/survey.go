@@ -93,9 +93,33 @@ func (a Access) readInput(repo *rollout.Repo, commit string, f *spec.Fleet) (inp
 
 // MakePlan reads core and the clusters, and returns what a rollout would do.
 func (s *Survey) MakePlan(ctx context.Context) (*change.Plan, error) {
+	found, err := s.history.fallback()
+	if err != nil {
+		return nil, err
+	}
+	if found != nil {
+		return s.planWith(ctx, found)
+	}
+
 	plan, barred, err := s.makePlan(ctx)
 	if err == nil && barred != nil {
 		plan.Refused = append(plan.Refused, barred.Refusal)
+	}
+	return plan, err
+}
+
+// planWith returns the plan for the fleet file with a fallback in place of its image.
+func (s *Survey) planWith(ctx context.Context, found *fallback) (*change.Plan, error) {
+	f := *s.history.fleet
+	f.Version = found.version
+	amended, err := s.access.Survey(s.history.repo, &f)
+	if err != nil {
+		return nil, err
+	}
+
+	plan, err := amended.MakePlan(ctx)
+	if err == nil {
+		plan.Notes = append(plan.Notes, found.why.Cause+"; "+found.why.Remedy)
 	}
 	return plan, err
 }

@@ -102,12 +102,14 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 	}
 
 	// Next can return both a file and an error: an unfinished rollout continues even if a newer fleet file is rejected.
-	text, rejected := w.Repo.Next(sameRollout, time.Now())
+	text, rejected := w.Repo.Next(continuesIn(w.Repo), time.Now())
 	if text == nil {
 		return "", rejected
 	}
-	if err := w.load(text); err != nil {
-		return "", err
+	if w.Repo.Heads() != w.settledHeads {
+		if err := w.choose(text); err != nil {
+			return "", err
+		}
 	}
 
 	copyErr := w.Repo.CopySecrets(ctx)
@@ -116,7 +118,7 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 	// Once there is nothing left to do, only a new commit can change that.
 	heads := w.Repo.Heads()
 	if heads == w.settledHeads {
-		return "", cmp.Or(rejected, w.verdict)
+		return "", cmp.Or(rejected, w.verdict, w.runner.LeftOut())
 	}
 
 	waits, err = w.runner.Step(ctx)
@@ -125,12 +127,30 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 		w.settledHeads = heads // a commit by this step changes the heads, so one more step follows
 		w.verdict = err
 	}
-	return waits, cmp.Or(err, rejected)
+	return waits, cmp.Or(err, rejected, w.runner.LeftOut())
 }
 
 // isVerdict reports whether an error holds until the repository changes.
 func isVerdict(err error) bool {
 	return errors.Is(err, rollout.ErrReverted) || errors.Is(err, rollout.ErrLevel)
+}
+
+// choose makes the runner for the fleet file that Git asks for.
+func (w *Watcher) choose(asked []byte) error {
+	again := w.Options.Again
+	if w.runner != nil {
+		again = w.runner.Options.Again
+	}
+
+	text, leftOut, err := chooseImage(w.Repo, asked, again)
+	if err != nil {
+		return err
+	}
+	if err := w.load(text); err != nil {
+		return err
+	}
+	w.runner.leftOut = leftOut
+	return nil
 }
 
 // load makes the runner of a fleet file.
