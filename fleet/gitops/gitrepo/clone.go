@@ -55,6 +55,8 @@ type NewCommit struct {
 type Backend interface {
 	// Fetch stores the objects of a branch, and returns its newest commit.
 	Fetch(ctx context.Context, branch string) (plumbing.Hash, error)
+	// DefaultBranch returns the branch that a new clone checks out; empty if that branch has no commit.
+	DefaultBranch(ctx context.Context) (string, error)
 	// Commit stores a commit, and signs it if there is a key.
 	Commit(ctx context.Context, c NewCommit) (plumbing.Hash, error)
 	// Push creates a branch, or moves it forward.
@@ -115,6 +117,18 @@ func (c *Clone) Fetch(ctx context.Context, branch string) (head string, err erro
 		return "", fmt.Errorf("%w: branch %s of %s: %w", ErrUnreachable, branch, c.name, err)
 	}
 	return hash.String(), nil
+}
+
+// DefaultBranch returns the branch that a new clone checks out; empty if that branch has no commit.
+func (c *Clone) DefaultBranch(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+
+	branch, err := c.backend.DefaultBranch(ctx)
+	if err != nil {
+		return "", fmt.Errorf("%w: %s: %w", ErrUnreachable, c.name, err)
+	}
+	return branch, nil
 }
 
 // Servers report why a push has failed only as text.

@@ -143,6 +143,13 @@ func TestBackendsAgreeWithGit(t *testing.T) {
 			if _, err := c.Fetch(t.Context(), "mian"); !errors.Is(err, gitrepo.ErrNoBranch) || !strings.Contains(err.Error(), "mian") {
 				t.Errorf("a typo: %v", err)
 			}
+			gittest.Git(t, bare, "branch", "team/trunk", "main")
+			for head, want := range map[string]string{"team/trunk": "team/trunk", "unborn": ""} {
+				gittest.Git(t, bare, "symbolic-ref", "HEAD", "refs/heads/"+head)
+				if got, err := c.DefaultBranch(t.Context()); got != want || err != nil {
+					t.Errorf("with HEAD at %s: got the default branch %q and the error %v, want %q", head, got, err, want)
+				}
+			}
 			if o.Credentials != "" {
 				gittest.Write(t, o.Credentials, "username", "stranger")
 				gittest.Write(t, o.Credentials, "known_hosts", "* "+contentOf(o.Sign+".pub"))

@@ -43,6 +43,25 @@ func (l *library) Fetch(ctx context.Context, branch string) (plumbing.Hash, erro
 	return fetched(l.store, branch)
 }
 
+func (l *library) DefaultBranch(ctx context.Context) (string, error) {
+	c, err := l.credentials(ctx)
+	if err != nil {
+		return "", err
+	}
+
+	refs, err := l.remote.ListContext(ctx, &git.ListOptions{Auth: c.auth, CABundle: c.ca, ClientCert: c.certificate, ClientKey: c.key, ProxyOptions: c.proxy})
+	if err != nil && !errors.Is(err, transport.ErrEmptyRemoteRepository) {
+		return "", err
+	}
+
+	for _, ref := range refs {
+		if ref.Name() == plumbing.HEAD && ref.Target().IsBranch() {
+			return strings.TrimPrefix(ref.Target().String(), "refs/heads/"), nil
+		}
+	}
+	return "", nil
+}
+
 func (l *library) Commit(_ context.Context, c NewCommit) (plumbing.Hash, error) {
 	author := cmp.Or(c.Author, defaultAuthor)
 	who := object.Signature{Name: author.Name, Email: author.Email, When: time.Now()}

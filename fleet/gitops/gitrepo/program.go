@@ -36,6 +36,17 @@ func (p *program) Fetch(ctx context.Context, branch string) (plumbing.Hash, erro
 	return fetched(p.store, branch)
 }
 
+func (p *program) DefaultBranch(ctx context.Context) (string, error) {
+	out, err := p.git(ctx, nil, "", "ls-remote", "--symref", "origin", "HEAD")
+
+	// The first line is like "ref: refs/heads/master<tab>HEAD".
+	target, _, _ := strings.Cut(out, "\tHEAD")
+	if branch, found := strings.CutPrefix(target, "ref: refs/heads/"); found {
+		return branch, nil
+	}
+	return "", err
+}
+
 func (p *program) Commit(ctx context.Context, c NewCommit) (plumbing.Hash, error) {
 	// This command fails if the user has no name or email address configured.
 	if _, err := p.git(ctx, nil, "", "var", "GIT_COMMITTER_IDENT"); err != nil {

@@ -60,6 +60,9 @@ func (m *Memory) Fetch(_ context.Context, branch string) (plumbing.Hash, error) 
 	return m.heads[branch], nil
 }
 
+// DefaultBranch implements gitrepo.Backend.
+func (m *Memory) DefaultBranch(context.Context) (string, error) { return "main", nil }
+
 // Commit implements gitrepo.Backend.
 func (m *Memory) Commit(_ context.Context, c gitrepo.NewCommit) (plumbing.Hash, error) {
 	who := object.Signature{Name: "t", Email: "t@example.com", When: m.now()}
