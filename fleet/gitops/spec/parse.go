@@ -215,6 +215,11 @@ func (c *checker) git() {
 		}
 	}
 
+	// Without a Secret that has its password, a user name is of use only if it is a token.
+	if g.HasHTTPUser() && g.Secret == "" {
+		c.warn("git.url", "if the part before @ is a token, everyone who may read the repository has it: revoke it, put a new one into a Secret, and set git.secret")
+	}
+
 	const notInBranch = " ~^:?*[\\"
 	if g.SourceBranch != "" && (g.SourceBranch == g.Branch || strings.ContainsAny(g.SourceBranch, notInBranch)) {
 		c.bad("git.source_branch", "%q: want the name of a branch other than git.branch", g.SourceBranch)
@@ -229,6 +234,12 @@ func (c *checker) git() {
 	if g.Author != (Author{}) && !g.Author.Valid() {
 		c.bad("git.author", "want a name and an address, such as {name: Fleet, email: fleet@example.com}")
 	}
+}
+
+// HasHTTPUser reports whether the URL is like https://NAME@host/fleet.git. Many servers accept a token as that name.
+func (g Git) HasHTTPUser() bool {
+	u, err := url.Parse(g.URL)
+	return err == nil && u.User != nil && u.Scheme != "ssh"
 }
 
 // Valid reports whether the author is complete, and fits into the header of a commit.

@@ -100,6 +100,26 @@ func TestPolicyWithoutImagesWarns(t *testing.T) {
 	}
 }
 
+func TestTokenInGitURLWarns(t *testing.T) {
+	for start, wantWarnings := range map[string]int{
+		"url: https://token@git":                    1,
+		"secret: fleet-git\n  url: https://bot@git": 0,
+		"secret: fleet-git\n  url: ssh://git@git":   0,
+	} {
+		text := strings.Replace(good(t), "url: https://git", start, 1) + "secrets: {certificates: auto}\n"
+		f, err := Parse("fleet.yaml", []byte(text))
+		if err != nil {
+			t.Fatalf("%s: %v", start, err)
+		}
+		if len(f.Warnings) != wantWarnings {
+			t.Errorf("%s: got the warnings %q, want %d", start, f.Warnings, wantWarnings)
+		}
+		if isSSH := strings.Contains(start, "ssh:"); f.Git.HasHTTPUser() == isSSH {
+			t.Errorf("%s: HasHTTPUser is %t", start, isSSH)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(good(f)))
 	f.Add([]byte("regions: [{clusters: [{}]}]\nwaves: [{}]"))
