@@ -144,6 +144,8 @@ func neededSecrets(f *spec.Fleet, objects []*object, cluster string) []string {
 			// Objects without a namespace are skipped.
 		case o.GetKind() == "Certificate":
 			created[prefix+observe.Text(o, "spec", "secretName")] = true
+		case o.GetKind() == spec.Issuer && observe.Text(o, "spec", "ca", "secretName") != "":
+			used[prefix+observe.Text(o, "spec", "ca", "secretName")] = true
 		case strings.HasSuffix(o.GetKind(), "Secret"): // also ExternalSecret and SealedSecret
 			created[prefix+cmp.Or(observe.Text(o, "spec", "target", "name"), o.GetName())] = true
 		default:
