@@ -34,7 +34,12 @@ func TestBootstrapReplacesCredentialsWhileClusterIsDown(t *testing.T) {
 
 func TestBootstrapWritesSecretsThatCannotWait(t *testing.T) {
 	need.Tier(t, need.Slow)
-	s := newSite(t)
+	s := newSite(t, "certificates: auto", "certificates: secret")
+	for _, cluster := range siteClusters {
+		for _, holder := range []string{"core-" + cluster + "-0", "edge", "federation"} {
+			s.objects[cluster+"/barrage/secrets/"+holder+"-tls"] = fields{"apiVersion": "v1", "kind": "Secret"}
+		}
+	}
 	s.withCore()
 	s.tokens["read-token"] = false
 	t.Setenv("GIT_READ_TOKEN", "read-token")
@@ -49,9 +54,10 @@ func TestBootstrapWritesSecretsThatCannotWait(t *testing.T) {
 	t.Setenv("GIT_READ_TOKEN", "")
 
 	t.Run("before the merge", func(t *testing.T) {
-		s.edit("  replicas: 1\n", "  replicas: 1\n  webhooks: private\n")
+		s.edit("  replicas: 1\n", "  replicas: 1\n  webhooks: private\n", "certificates: secret", "certificates: auto")
 		_, err := s.bootstrap("--yes")
 		wantError(t, err, "are written", "merge your change")
+		wantEqual(t, "the CA for automatic renewal", s.secret("ap-1/barrage/ca", "ca.key"), contentOf(t, s.keys+"/pki/ca.key"))
 		if s.secret("eu-1/barrage/federation-webhooks", "webhooks.secret") == "" {
 			t.Error("the Secret for webhooks is missing")
 		}

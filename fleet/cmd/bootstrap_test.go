@@ -176,57 +176,6 @@ func TestBootstrapNeverInstallsOverFlux(t *testing.T) {
 	wantEqual(t, "objects in eu-1", strings.Join(inEurope, " "), "eu-1/flux-system/gitrepositories/barrage eu-1/flux-system/kustomizations/barrage")
 }
 
-func TestBootstrapOnCompanyGitServer(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t, withoutGates...)
-	gittest.Write(t, s.work, "clusters/production/team.yaml", "a: b\n")
-	gittest.Push(t, s.work, "another team")
-	s.hook(`[ -z "$REMOTE_USER" ] && continue
-[ $ref = refs/heads/main ] && { echo main is protected; exit 1; }
-[ "$(git log -1 --format='%ae %ce' $new)" = "fleet@example.com fleet@example.com" ] || { echo unknown committer; exit 1; }`)
-
-	_, err := s.bootstrap("--yes")
-	wantError(t, err, "unknown committer", "git.author")
-
-	s.edit("# author:", "author:")
-	for range 2 {
-		_, err = s.bootstrap("--yes")
-		wantError(t, err, "main is protected", "merge the branch barrage-bootstrap")
-	}
-	wantEqual(t, "writes before the merge", len(s.writes), 0)
-
-	gittest.Git(t, s.work, "pull", "--quiet", "--squash", "origin", "barrage-bootstrap")
-	gittest.Push(t, s.work, "the fleet (#1)")
-	s.mustBootstrap()
-	wantEqual(t, "the team's file", s.show("main", "clusters/production/team.yaml"), "a: b")
-
-	// The controller rolls out an unsigned squash merge, under the address that the server knows.
-	s.edit(good, next)
-	s.merge()
-	await.True(t, "the end of the rollout", func() bool {
-		return strings.Contains(gittest.Git(t, s.remote, "log", "-1", "--format=%s", "rendered"), "runs everywhere")
-	})
-	wantText(t, s.show("rendered", "clusters/ap/ap-1/edge/objects.yaml"), next)
-}
-
-func TestBootstrapWithSignersRefusesUnsignedMerge(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
-	s.mustBootstrap()
-	allowed := gittest.Write(t, t.TempDir(), "allowed", "* "+s.secret("us-1/flux-system/fleet-signers", "fleet.sshpub"))
-	gittest.Git(t, s.remote, "-c", "gpg.ssh.allowedSignersFile="+allowed, "verify-commit", "rendered", "main")
-
-	rendered := gittest.Git(t, s.remote, "rev-parse", "rendered")
-	s.edit("drain: 20s", "drain: 21s")
-	s.merge()
-	out := &strings.Builder{}
-	await.True(t, "the controller's refusal", func() bool {
-		_ = Command().Run(t.Context(), []string{"status", s.file, "--kubeconfig", s.kubeconfig, "--skip-endpoints"}, out, out) // only its output counts
-		return strings.Contains(out.String(), "unsigned changes")
-	})
-	wantEqual(t, "the clusters' branch", gittest.Git(t, s.remote, "rev-parse", "rendered"), rendered)
-}
-
 func TestBootstrapWaitsForControllersOwnView(t *testing.T) {
 	need.Tier(t, need.Slow)
 	s := newSite(t)
@@ -240,6 +189,22 @@ func TestBootstrapWaitsForControllersOwnView(t *testing.T) {
 	})
 
 	wantText(t, s.mustBootstrap(), "give the controller access to us-1 at")
+}
+
+func TestBootstrapRetriesSlowAPIServer(t *testing.T) {
+	need.Tier(t, need.Slow)
+	s := newSite(t)
+	s.timesOut = []string{
+		"GET /us-1/apis/storage.k8s.io/v1/storageclasses",  // in the checks
+		"GET /us-1/api/v1/namespaces/barrage/secrets/ca",   // in the checks
+		"GET /us-1/api/v1/namespaces/barrage",              // in a step
+		"PATCH /us-1/api/v1/namespaces/barrage/secrets/ca", // in a step
+	}
+
+	out := s.bootstrapUntil("ap-1/")
+	wantText(t, out, "waiting: the API server of us-1")
+	wantEqual(t, "requests that were not made", strings.Join(s.timesOut, ", "), "")
+	wantEqual(t, "the CA in us-1", s.secret("us-1/barrage/ca", "ca.key"), contentOf(t, s.keys+"/pki/ca.key"))
 }
 
 func TestBootstrapKeepsKeysAndSecrets(t *testing.T) {
@@ -333,17 +298,18 @@ func TestBootstrapPublicCertificate(t *testing.T) {
 
 func TestBootstrapWithCertManagerAndIdentityProvider(t *testing.T) {
 	need.Tier(t, need.Slow)
-	s := newSite(t, "# public_issuer:", "public_issuer:")
+	const issuer = "objects: [{apiVersion: cert-manager.io/v1, kind: Issuer, metadata: {name: barrage}, spec: {ca: {secretName: ca-issuer}}}]"
+	s := newSite(t, "# public_issuer:", "public_issuer:", "\nwaves:", "\n"+issuer+"\nwaves:",
+		"certificates: auto", "certificates: cert-manager\n  issuer: barrage\n  issuer_kind: Issuer")
 	text := contentOf(t, s.file)
 	s.edit(text[strings.Index(text, "  keys:  "):strings.Index(text, "\nfederation:")], "  jwks: https://id.example.com/keys\n")
 	for _, cluster := range siteClusters {
 		s.objects[cluster+"//clusterissuers/letsencrypt"] = fields{"status": fields{"conditions": []any{fields{"type": "Ready", "status": "True"}}}}
 	}
 
-	plan, err := s.bootstrap("--dry-run")
-	if err != nil {
-		t.Fatal(err)
-	}
+	plan := s.bootstrapUntil("ap-1/")
+	wantEqual(t, "the Issuer's certificate", s.secret("us-1/barrage/ca-issuer", "tls.crt"), contentOf(t, s.keys+"/pki/ca.crt"))
+	wantEqual(t, "the Issuer's key", s.secret("us-1/barrage/ca-issuer", "tls.key"), contentOf(t, s.keys+"/pki/ca.key"))
 	for _, unwanted := range []string{"tokens.pem", "edge.keys", "edge-public-tls", "controller-ca,", "TEST"} {
 		if strings.Contains(plan, unwanted) {
 			t.Errorf("the plan has %q", unwanted)
@@ -360,7 +326,14 @@ func TestBootstrapAddsRegionAndMovesController(t *testing.T) {
 
 	s.edit("\nwaves:", "  - {name: sa, endpoints: ['wss://sa.example.com/v1/ws'], clusters: [{name: sa-1, domain: sa.test, learners: 1}]}\nwaves:", "{regions: [ap]", "{regions: [ap, sa]")
 	s.merge()
-	wantText(t, s.mustBootstrap(), "point sa.example.com at", "reaches eu-1, us-1, ap-1, sa-1")
+
+	// The new node is added with the user's certificate, which has expired by now.
+	expired, err := s.cores.ca.Issue(pki.Operator, "ann", nil, -time.Minute)
+	s.cores.check(err)
+	s.cores.check(expired.Write(s.keys + "/operator"))
+
+	wantText(t, s.mustBootstrap(), "renew "+s.keys+"/operator/tls.crt", "point sa.example.com at", "reaches eu-1, us-1, ap-1, sa-1")
+	wantEqual(t, "the operator's key", contentOf(t, s.keys+"/operator/tls.key"), string(expired.Key))
 	wantEqual(t, "the CA in sa-1", s.secret("sa-1/barrage/ca", "ca.key"), s.secret("eu-1/barrage/ca", "ca.key"))
 	wantText(t, s.show("rendered", "clusters/sa/sa-1/edge/objects.yaml"), good)
 
@@ -370,7 +343,7 @@ func TestBootstrapAddsRegionAndMovesController(t *testing.T) {
 	wantText(t, s.show("rendered", "clusters/us/us-1/controller/objects.yaml"), "--cluster=us-1")
 }
 
-// The fleet has one branch, signed commits, and the key folder and Secrets of the earlier guide.
+// The fleet has one branch, signed commits, a user name in git.url, and the key folder and Secrets of the earlier guide.
 func TestBootstrapAdoptsFleetWithOneBranch(t *testing.T) {
 	need.Tier(t, need.Slow)
 	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
@@ -378,7 +351,7 @@ func TestBootstrapAdoptsFleetWithOneBranch(t *testing.T) {
 	s.stopController()
 
 	text, _, _ := strings.Cut(contentOf(t, s.file), "\ncontroller:")
-	text = strings.NewReplacer("  source_branch: main\n", "", "  branch: rendered\n", "").Replace(text)
+	text = strings.NewReplacer("  source_branch: main\n", "", "  branch: rendered\n", "", "url: http://", "url: http://bot@").Replace(text)
 	gittest.Git(t, s.remote, "branch", "-D", "rendered")
 	gittest.Git(t, s.work, "pull", "--quiet", "origin", "main")
 	s.file = gittest.Write(t, s.work, "fleet/fleet.yaml", text)

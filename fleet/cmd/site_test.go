@@ -61,6 +61,8 @@ type site struct {
 	tokens  map[string]bool   // that Git and the registry accept; true: it may push
 	refuses func(write string) bool
 	down    string // the cluster that does not respond
+
+	timesOut []string // requests, as METHOD PATH, that each time out once
 }
 
 var siteClusters = []string{"eu-1", "us-1", "ap-1", "sa-1"}
@@ -157,7 +159,7 @@ func (s *site) hook(script string) {
 }
 
 var servedKinds = strings.Fields(`Namespace Service ServiceAccount ConfigMap Secret ResourceQuota PersistentVolumeClaim Deployment StatefulSet Job CronJob NetworkPolicy Role
-	RoleBinding ClusterRole ClusterRoleBinding CustomResourceDefinition PodDisruptionBudget HorizontalPodAutoscaler GitRepository Kustomization Receiver Certificate
+	RoleBinding ClusterRole ClusterRoleBinding CustomResourceDefinition PodDisruptionBudget HorizontalPodAutoscaler GitRepository Kustomization Receiver Certificate Issuer
 	ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding`)
 
 // serveAPI serves paths such as /eu-1/apis/apps/v1/namespaces/barrage/deployments/edge.
@@ -189,9 +191,13 @@ func (s *site) serveAPI(w http.ResponseWriter, r *http.Request) {
 
 	var response any
 	code := http.StatusOK
+	slowRequest := slices.Index(s.timesOut, r.Method+" "+r.URL.Path)
 	switch token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "); {
 	case cluster == s.down:
 		code = http.StatusServiceUnavailable
+	case slowRequest >= 0:
+		s.timesOut = slices.Delete(s.timesOut, slowRequest, slowRequest+1)
+		code = http.StatusGatewayTimeout
 	case !slices.Contains([]string{"admin-token", "pod-token", "token-of-" + cluster}, token):
 		code = http.StatusUnauthorized
 	case len(parts) == 0:
@@ -509,6 +515,15 @@ func (s *site) mustBootstrap(more ...string) string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	return out
+}
+
+// bootstrapUntil ends the command at the first write whose key has a text. That saves the time of the later steps.
+func (s *site) bootstrapUntil(text string) string {
+	s.t.Helper()
+	s.change(func() { s.refuses = func(write string) bool { return strings.Contains(write, text) } })
+	out, err := s.bootstrap("--yes")
+	wantError(s.t, err, http.StatusText(http.StatusInternalServerError))
 	return out
 }
 

@@ -37,7 +37,7 @@ type Options struct {
 	PlainHTTP      bool              // allow it for a registry with a public address
 
 	Every   time.Duration // between two checks while waiting
-	Timeout time.Duration // of each wait
+	Timeout time.Duration // of each wait, also for an API server that is slow
 
 	// Ask reads a credential from the user. It returns "" if there is nobody to ask.
 	Ask func(ctx context.Context, prompt string, hidden bool) string
@@ -113,7 +113,7 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 
 	// What the file needs depends on whether the fleet runs, but only a valid file says where to look.
 	// So it is first completed with keys that are thrown away.
-	trial, err := complete(o.File, original, &keyFolder{files: entries{}}, true)
+	trial, err := complete(o.File, original, &keyFolder{files: entries{}}, usualBranch, true)
 	if err != nil {
 		return nil, err
 	}
@@ -130,15 +130,20 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	if p.obstacle != nil && (len(o.Replace) == 0 || !clusters.anyStarted()) {
 		return nil, fmt.Errorf("nothing was changed, because %w", p.obstacle)
 	}
-	if trial.addsBranches && clusters.anyStarted() {
+	if trial.addsBranches() && clusters.anyStarted() {
 		return nil, errOneBranch
+	}
+	if !clusters.anyStarted() {
+		if err := checkURLHasNoToken(trial.given); err != nil {
+			return nil, err
+		}
 	}
 	if err := keys.compare(ctx, clusters, trial.fleet, o.RecoverKeys); err != nil {
 		return nil, err
 	}
 
 	logins := &logins{Options: o, clusters: clusters, plan: p}
-	repo, err := openRepository(ctx, logins, trial.fleet, keys)
+	repo, err := openRepository(ctx, logins, trial, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +152,7 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	}
 
 	keys.fleetRuns = !repo.isNew()
-	file, err := complete(o.File, original, keys, repo.isNew())
+	file, err := complete(o.File, original, keys, repo.git.SourceBranch, repo.isNew())
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +207,7 @@ func (p *Plan) fill(ctx context.Context, file *fleetFile, keys *keyFolder, repo 
 
 // fillAfterSecrets adds the steps for Flux, a rollout, and the controller's access.
 func (p *Plan) fillAfterSecrets(ctx context.Context, file *fleetFile, keys *keyFolder, repo *repository, logins *logins, imageProblem error) error {
-	if err := keys.addOperator(file.fleet); err != nil {
+	if err := keys.planOperator(p, file.fleet.Name, time.Now()); err != nil {
 		return err
 	}
 
@@ -231,9 +236,7 @@ func (p *Plan) prependLocalSteps(o Options, file *fleetFile, keys *keyFolder) er
 	later := p.Steps
 	p.Steps = nil
 
-	if len(keys.added) > 0 {
-		p.stepf(func(context.Context) error { return keys.write() }, "create in %s: %s", o.Keys, list(keys.addedNames()))
-	}
+	keys.planWrites(p, o.Keys)
 
 	if !bytes.Equal(file.original, file.text) {
 		info, err := os.Stat(o.File)

@@ -44,9 +44,11 @@ type cluster struct {
 	*spec.Cluster
 	region    *spec.Region
 	namespace string // the fleet's
-	observed  *observe.Cluster
-	client    dynamic.Interface
-	started   bool // its Flux has been pointed at the repository
+	started   bool   // its Flux has been pointed at the repository
+
+	observed *observe.Cluster  // for waits, which repeat their requests anyway
+	retrying *observe.Cluster  // for the plan and its steps, which a timeout must not end
+	client   dynamic.Interface // it retries too
 }
 
 type clusters []*cluster
@@ -55,12 +57,41 @@ type clusters []*cluster
 // obstacle. It leaves out a cluster that does not respond, or that may be another than the fleet file means.
 func openClusters(ctx context.Context, o Options, file *fleetFile, p *Plan) (all clusters, err error) {
 	f := file.fleet
-	open := func(name string) (*observe.Cluster, error) { return controller.OpenCluster(f, o.Kubeconfig, name) }
+	byName := map[string]*cluster{}
+	connectErrs := map[string]error{} // by cluster; the checks report them
+	for _, described := range f.Clusters() {
+		c := &cluster{Cluster: described, namespace: f.Namespace}
+		c.region, _ = f.Cluster(c.Name)
+		byName[c.Name] = c
+		connectErrs[c.Name] = c.connect(o, f)
+	}
+
+	open := func(name string) (*observe.Cluster, error) { return byName[name].retrying, connectErrs[name] }
+	findings := check.Clusters(ctx, f, file.rendered, check.Options{Open: open, SkipEndpoints: true})
+	leftOut, idleFlux := p.addFindings(findings)
+
+	for _, described := range f.Clusters() {
+		if leftOut[described.Name] {
+			continue
+		}
+
+		c := byName[described.Name]
+		if err := c.read(ctx, f.Name, idleFlux[c.Name]); err != nil {
+			return nil, errors.Join(p.obstacle, fmt.Errorf("%s: %w", c.Name, err))
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// addFindings turns the results of the checks into notes and an obstacle. It returns the names of the clusters
+// that must not be touched, and of those whose Flux applies nothing.
+func (p *Plan) addFindings(findings []check.Finding) (leftOut, idleFlux map[string]bool) {
+	leftOut = map[string]bool{}
+	idleFlux = map[string]bool{}
 
 	var problems []error
-	idleFlux := map[string]bool{}
-	leftOut := map[string]bool{}
-	for _, finding := range check.Clusters(ctx, f, file.rendered, check.Options{Open: open, SkipEndpoints: true}) {
+	for _, finding := range findings {
 		switch {
 		case finding.Check == "secrets", finding.Check == "addresses":
 			// Bootstrap creates the first, and waits for the second.
@@ -75,35 +106,30 @@ func openClusters(ctx context.Context, o Options, file *fleetFile, p *Plan) (all
 			p.notef("%s: %s; %s", finding.Cluster, finding.Message, finding.Remedy)
 		}
 	}
+
 	if len(problems) > 0 {
 		p.obstacle = fmt.Errorf("the clusters cannot run the fleet:\n%w", errors.Join(problems...))
 	}
-
-	for _, described := range f.Clusters() {
-		if leftOut[described.Name] {
-			continue
-		}
-
-		c := &cluster{Cluster: described, namespace: f.Namespace}
-		c.region, _ = f.Cluster(c.Name)
-		if c.observed, err = open(c.Name); err == nil {
-			err = c.read(ctx, f.Name, idleFlux[c.Name])
-		}
-		if err != nil {
-			return nil, errors.Join(p.obstacle, fmt.Errorf("%s: %w", c.Name, err))
-		}
-		all = append(all, c)
-	}
-	return all, nil
+	return leftOut, idleFlux
 }
 
-// read finds out whether the fleet has started. hasIdleFlux is true if Flux is installed, but applies nothing.
-func (c *cluster) read(ctx context.Context, fleet string, hasIdleFlux bool) (err error) {
-	if c.client, err = dynamic.NewForConfig(c.observed.Config()); err != nil {
+// connect makes the cluster's clients. It sends no request.
+func (c *cluster) connect(o Options, f *spec.Fleet) (err error) {
+	if c.observed, err = controller.OpenCluster(f, o.Kubeconfig, c.Name); err != nil {
 		return err
 	}
 
-	applied, err := c.observed.Applied(ctx)
+	retries := &retrier{Options: o, cluster: c.Name}
+	if c.retrying, err = c.observed.WithTransport(retries.wrap); err != nil {
+		return err
+	}
+	c.client, err = dynamic.NewForConfig(c.retrying.Config())
+	return err
+}
+
+// read finds out whether the fleet has started. hasIdleFlux is true if Flux is installed, but applies nothing.
+func (c *cluster) read(ctx context.Context, fleet string, hasIdleFlux bool) error {
+	applied, err := c.retrying.Applied(ctx)
 	if err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}

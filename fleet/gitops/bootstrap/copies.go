@@ -10,7 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 // Names of Secrets that the manifests fix.
@@ -22,19 +25,26 @@ const (
 	signersSecret     = "controller-signers"
 )
 
-// copies lists the Secrets with private keys, and their files in the key folder. Each entry is named like its file.
-var copies = map[string][]string{
-	spec.CASecret:  {caKey, caCert},
-	webhooksSecret: {webhooksKey},
-	canarySecret:   {canaryKey},
-	signerSecret:   {signerKey},
+// issuerSecret has the fleet's CA for an Issuer of cert-manager, if one of the fleet file's objects names it.
+const issuerSecret = "ca-issuer"
+
+// A copiedFile is a file of the key folder that is an entry of a Secret too.
+type copiedFile struct{ file, entry string }
+
+// copies lists the Secrets with private keys, and their files in the key folder.
+var copies = map[string][]copiedFile{
+	spec.CASecret:  {{caKey, pki.FileCAKey}, {caCert, pki.FileCA}},
+	issuerSecret:   {{caKey, corev1.TLSPrivateKeyKey}, {caCert, corev1.TLSCertKey}},
+	webhooksSecret: {{webhooksKey, webhooksKey}},
+	canarySecret:   {{canaryKey, canaryKey}},
+	signerSecret:   {{signerKey, signerKey}},
 }
 
 // copyFor returns the data of one of the Secrets in copies.
 func (k *keyFolder) copyFor(secret string) entries {
 	data := entries{}
-	for _, file := range copies[secret] {
-		data[path.Base(file)] = k.files[file]
+	for _, copied := range copies[secret] {
+		data[copied.entry] = k.files[copied.file]
 	}
 	return data
 }
@@ -53,8 +63,9 @@ func (k *keyFolder) compare(ctx context.Context, all clusters, f *spec.Fleet, ma
 				return err
 			}
 
-			for _, file := range copies[name] {
-				switch content := stored[path.Base(file)]; {
+			for _, copied := range copies[name] {
+				file := copied.file
+				switch content := stored[copied.entry]; {
 				case content == nil:
 					// There is nothing to compare.
 				case !k.has(file) && mayRecover:

@@ -23,15 +23,15 @@ var errOneBranch = errors.New("this fleet runs from one branch, so nothing was c
 type fleetFile struct {
 	original, text []byte
 	added          []string // the keys
-	addsBranches   bool     // the original has only one branch
 
+	given    *spec.Fleet // the original, which may be incomplete
 	fleet    *spec.Fleet
 	rendered render.Files
 }
 
 // complete adds what a fleet file needs, and validates the result. It adds the private keys to the folder.
 // A fleet that runs gets only what its controller needs.
-func complete(name string, original []byte, keys *keyFolder, isNew bool) (*fleetFile, error) {
+func complete(name string, original []byte, keys *keyFolder, sourceBranch string, isNew bool) (*fleetFile, error) {
 	given, err := spec.Decode(name, original)
 	if err != nil {
 		return nil, &ops.UsageError{Err: err}
@@ -46,7 +46,7 @@ func complete(name string, original []byte, keys *keyFolder, isNew bool) (*fleet
 
 	e := newEditor(name, original)
 	if isNew {
-		e.add("git.source_branch", "main")
+		e.add("git.source_branch", sourceBranch)
 		e.add("git.branch", "rendered")
 		e.add("git.secret", "fleet-git")
 		e.add("secrets.certificates", spec.ByJob)
@@ -61,7 +61,7 @@ func complete(name string, original []byte, keys *keyFolder, isNew bool) (*fleet
 		return nil, &ops.UsageError{Err: e.err}
 	}
 
-	file := &fleetFile{original: original, text: original, added: e.added, addsBranches: given.Git.SourceBranch == ""}
+	file := &fleetFile{original: original, text: original, added: e.added, given: given}
 	if len(e.added) > 0 {
 		file.text = e.text()
 	}
@@ -85,6 +85,18 @@ func (file *fleetFile) render(name string) (err error) {
 	}
 	file.rendered, err = render.Render(file.fleet, components)
 	return err
+}
+
+// addsBranches reports whether the original has only one branch.
+func (file *fleetFile) addsBranches() bool { return file.given.Git.SourceBranch == "" }
+
+// checkURLHasNoToken returns an error if git.url may contain a token, as in https://TOKEN@host/fleet.git.
+// Nobody can tell a token from a user name, so both are refused. A fleet that runs cannot change its URL, and is not checked.
+func checkURLHasNoToken(f *spec.Fleet) error {
+	if !f.Git.HasHTTPUser() {
+		return nil
+	}
+	return &ops.UsageError{Err: f.Errorf("git.url", "the part before @ may be a token, and this file goes into Git; remove that part, and set GIT_USER and GIT_TOKEN instead")}
 }
 
 // hasVerifier reports whether a process is told how to verify tokens.

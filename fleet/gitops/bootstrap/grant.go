@@ -20,7 +20,7 @@ type grant struct {
 
 func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *grant, err error) {
 	g = &grant{servers: o.APIServers, home: all.named(f.Controller.Cluster)}
-	if g.config, err = access.Load(ctx, g.home.observed.Config(), f.Namespace, g.home.Context); err != nil {
+	if g.config, err = access.Load(ctx, g.home.retrying.Config(), f.Namespace, g.home.Context); err != nil {
 		return nil, fmt.Errorf("%s: %w", g.home.Name, err)
 	}
 
@@ -29,7 +29,7 @@ func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *g
 			continue
 		}
 
-		server, err := g.config.Server(ctx, c.observed.Config(), c.Context)
+		server, err := g.config.Server(ctx, c.retrying.Config(), c.Context)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.Name, err)
 		}

@@ -33,7 +33,6 @@ import (
 const (
 	caCert      = "pki/ca.crt"
 	caKey       = "pki/ca.key"
-	operatorDir = "operator"
 	tokensKey   = "tokens.pem"
 	adminKey    = "admin.pem"
 	filterKey   = "filter.key"
@@ -44,6 +43,11 @@ const (
 	publicCert  = "public/tls.crt"
 	publicKey   = "public/tls.key"
 	publicCA    = "public/ca.crt"
+
+	operatorDir  = "operator"
+	operatorCA   = "operator/ca.crt"
+	operatorCert = "operator/tls.crt"
+	operatorKey  = "operator/tls.key"
 )
 
 // publicHalves names the file beside each private key.
@@ -59,12 +63,13 @@ type entries = map[string][]byte
 type keyFolder struct {
 	dir       string
 	files     entries
-	added     []string // the files that are not on the disk yet
-	fleetRuns bool     // so a missing CA must not be created
+	added     []string          // the files that are not on the disk yet
+	renewed   map[string]string // the certificates that are to be overwritten, each with the reason
+	fleetRuns bool              // so a missing CA must not be created
 }
 
 func openKeys(ctx context.Context, o Options) (*keyFolder, error) {
-	k := &keyFolder{dir: realPath(o.Keys), files: entries{}}
+	k := &keyFolder{dir: realPath(o.Keys), files: entries{}, renewed: map[string]string{}}
 
 	// A tree that ignores the folder is accepted, such as a home directory in Git, unless it has the fleet file.
 	root, ignored := gitrepo.WorkTree(ctx, k.dir)
@@ -74,7 +79,7 @@ func openKeys(ctx context.Context, o Options) (*keyFolder, error) {
 	}
 
 	names := slices.Concat(slices.Collect(maps.Keys(publicHalves)), slices.Collect(maps.Values(publicHalves)))
-	names = append(names, caCert, caKey, webhooksKey, publicCert, publicKey, publicCA, operatorDir+"/"+pki.FileCert)
+	names = append(names, caCert, caKey, webhooksKey, publicCert, publicKey, publicCA, operatorCA, operatorCert, operatorKey)
 	signers, _ := os.ReadDir(k.path(signersDir)) // most fleets have none
 	for _, file := range signers {
 		names = append(names, signersDir+"/"+file.Name())
@@ -115,6 +120,12 @@ func (k *keyFolder) add(name string, content []byte) {
 	}
 }
 
+// renew replaces a certificate.
+func (k *keyFolder) renew(name string, certificate []byte, reason string) {
+	k.files[name] = certificate
+	k.renewed[name] = reason
+}
+
 // below returns the files of a subfolder.
 func (k *keyFolder) below(dir string) entries {
 	found := entries{}
@@ -130,6 +141,18 @@ func (k *keyFolder) below(dir string) entries {
 func (k *keyFolder) addedNames() []string {
 	names := slices.DeleteFunc(slices.Clone(k.added), func(name string) bool { return strings.Contains(name, ".pub") && k.added[0] != name })
 	return slices.Sorted(slices.Values(names))
+}
+
+// planWrites adds the steps that store the new files and the renewed certificates. dir is the user's name for the folder.
+func (k *keyFolder) planWrites(p *Plan, dir string) {
+	if len(k.added) > 0 {
+		p.stepf(func(context.Context) error { return k.write() }, "create in %s: %s", dir, list(k.addedNames()))
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(k.renewed)) {
+		overwrite := func(context.Context) error { return durable.Write(k.path(name), 0o600, k.files[name]) }
+		p.stepf(overwrite, "renew %s, %s; its key stays", filepath.Join(dir, name), k.renewed[name])
+	}
 }
 
 // write stores the new files. A new subfolder appears at once, so that no certificate is ever without its key.
@@ -176,7 +199,8 @@ func writeFolder(dir string, files entries) error {
 
 // readable returns a path at which a subfolder can be read before write is called.
 func (k *keyFolder) readable(dir, scratch string) (string, error) {
-	if !slices.ContainsFunc(k.added, func(name string) bool { return path.Dir(name) == dir }) {
+	unwritten := slices.AppendSeq(slices.Clone(k.added), maps.Keys(k.renewed))
+	if !slices.ContainsFunc(unwritten, func(name string) bool { return path.Dir(name) == dir }) {
 		return k.path(dir), nil
 	}
 	return filepath.Join(scratch, dir), writeFolder(filepath.Join(scratch, dir), k.below(dir))
@@ -245,26 +269,6 @@ func (k *keyFolder) authority(fleet string) (*pki.CA, error) {
 		return nil, fmt.Errorf("%s is the CA of the fleet %s, not of %s; correct --keys, or name in the fleet file", k.path("pki"), ca.Cluster(), fleet)
 	}
 	return ca, nil
-}
-
-// addOperator issues the user's certificate, if the folder has the CA.
-func (k *keyFolder) addOperator(f *spec.Fleet) error {
-	if !k.has(caKey) || k.has(operatorDir+"/"+pki.FileCert) {
-		return nil
-	}
-
-	ca, err := k.authority(f.Name)
-	if err != nil {
-		return err
-	}
-	issued, err := ca.Issue(pki.Operator, "admin", nil, certificateLife)
-	if err != nil {
-		return err
-	}
-	k.add(operatorDir+"/"+pki.FileCA, issued.CA)
-	k.add(operatorDir+"/"+pki.FileKey, issued.Key)
-	k.add(operatorDir+"/"+pki.FileCert, issued.Cert)
-	return nil
 }
 
 // commitSigner returns the public half of the key that signs commits, and creates the key if necessary.

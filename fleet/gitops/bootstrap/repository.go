@@ -18,8 +18,12 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// proposalBranch gets the fleet file if the source branch is protected.
-const proposalBranch = "barrage-bootstrap"
+const (
+	// usualBranch is the source branch in a repository without a default branch, such as an empty one.
+	usualBranch = "main"
+	// proposalBranch gets the fleet file if the source branch is protected.
+	proposalBranch = "barrage-bootstrap"
+)
 
 // A repository is the fleet's, as the controller reaches it: with its credentials.
 type repository struct {
@@ -27,11 +31,15 @@ type repository struct {
 	clone  *gitrepo.Clone
 	remedy string // for rejected credentials
 
-	sourceHead, head string       // of git.source_branch and git.branch; empty: there is no such branch
-	files            render.Files // the manifests on git.branch
+	sourceHead    string       // of git.source_branch; empty: there is no such branch
+	head          string       // of git.branch; empty: there is no such branch
+	files         render.Files // the manifests on git.branch
+	defaultBranch string       // read only for a new fleet; empty: there is none
 }
 
-func openRepository(ctx context.Context, l *logins, f *spec.Fleet, keys *keyFolder) (r *repository, err error) {
+// openRepository fetches both branches, and tries the credentials. If the user names no source branch, it chooses one.
+func openRepository(ctx context.Context, l *logins, file *fleetFile, keys *keyFolder) (r *repository, err error) {
+	f := file.fleet
 	if err := l.readGit(ctx, f); err != nil {
 		return nil, err
 	}
@@ -44,10 +52,20 @@ func openRepository(ctx context.Context, l *logins, f *spec.Fleet, keys *keyFold
 	if r.clone, err = openClone(l.Options, f, "push", l.push, signer); err != nil {
 		return nil, err
 	}
-	if r.sourceHead, err = r.fetch(ctx, f.Git.SourceBranch); err != nil {
+	if r.head, r.files, err = r.fetchManifests(ctx, f.Git.Branch); err != nil {
 		return nil, err
 	}
-	if r.head, r.files, err = r.fetchManifests(ctx, f.Git.Branch); err != nil {
+
+	// Pull requests go to the default branch, so that is where the fleet file belongs.
+	if r.isNew() {
+		if r.defaultBranch, err = r.clone.DefaultBranch(ctx); err != nil {
+			return nil, fmt.Errorf("%w; %s", err, r.remedy)
+		}
+	}
+	if file.addsBranches() && r.defaultBranch != "" && r.defaultBranch != f.Git.Branch {
+		r.git.SourceBranch = r.defaultBranch
+	}
+	if r.sourceHead, err = r.fetch(ctx, r.git.SourceBranch); err != nil {
 		return nil, err
 	}
 
@@ -136,46 +154,64 @@ func (r *repository) plan(ctx context.Context, p *Plan, file *fleetFile, hasStar
 	if err != nil {
 		return false, err
 	}
-	isMerged := controller.SameValues(merged, file.text)
-	source := r.git.SourceBranch
 
-	// Changes to a running fleet go through the users' own review.
-	if !r.isNew() {
-		switch {
-		case isMerged:
-			return true, nil
-		case !bytes.Equal(merged, file.original) && !controller.SameValues(merged, file.original):
-			remedy := "merge your change there, or use that file (git pull)"
-			if !hasStarted {
-				remedy += ". If the fleet has never run, delete the branch " + r.git.Branch + " to start again"
-			}
-			unmerged := fmt.Errorf("the fleet has been set up, and %s on the branch %s differs from your file; %s", rollout.FleetFile, source, remedy)
-			if !hasStarted || !r.mayPrepare(file) {
-				return false, unmerged
-			}
-			p.obstacle = errors.Join(p.obstacle, unmerged)
-			return true, nil
-		}
-		p.stepf(func(context.Context) error {
-			return fmt.Errorf("the fleet file has new keys; merge it into %s, and run the same command again", source)
-		}, "stop, so that you can merge that into %s", source)
-		return false, nil
+	if r.isNew() {
+		return true, r.planBranches(ctx, p, file, merged)
+	}
+	return r.requireMerge(p, file, merged, hasStarted)
+}
+
+// planBranches adds the steps that push a new fleet. merged is the fleet file on the source branch, or nil.
+func (r *repository) planBranches(ctx context.Context, p *Plan, file *fleetFile, merged []byte) error {
+	source := r.git.SourceBranch
+	if r.head != "" {
+		return fmt.Errorf("the branch %s exists, but has no fleet; set git.branch to a new name, and git.source_branch to %s", r.git.Branch, source)
 	}
 
+	pushSource := func(ctx context.Context) error { return r.pushSource(ctx, file) }
 	switch {
-	case r.head != "":
-		return false, fmt.Errorf("the branch %s exists, but has no fleet; set git.branch to a new name, and git.source_branch to %s", r.git.Branch, source)
-	case isMerged:
-	case merged == nil:
-		p.stepf(func(ctx context.Context) error { return r.pushSource(ctx, file) }, "push %s to the branch %s", rollout.FleetFile, source)
-	default:
-		if err := r.checkUnused(ctx, merged, file.fleet); err != nil {
-			return false, err
+	case r.sourceHead == "":
+		p.stepf(pushSource, "push %s to the new branch %s", rollout.FleetFile, source)
+		if r.defaultBranch != "" {
+			p.notef("the repository's default branch is %s, but git.source_branch is %s: changes must be merged there", r.defaultBranch, source)
 		}
-		p.stepf(func(ctx context.Context) error { return r.pushSource(ctx, file) }, "replace %s on the branch %s with your file", rollout.FleetFile, source)
+	case merged == nil:
+		p.stepf(pushSource, "push %s to the branch %s", rollout.FleetFile, source)
+	case !controller.SameValues(merged, file.text):
+		if err := r.checkUnused(ctx, merged, file.fleet); err != nil {
+			return err
+		}
+		p.stepf(pushSource, "replace %s on the branch %s with your file", rollout.FleetFile, source)
 	}
 
 	p.stepf(func(ctx context.Context) error { return r.pushManifests(ctx, file) }, "push the manifests to the new branch %s", r.git.Branch)
+	return nil
+}
+
+// requireMerge stops the plan unless the file is merged, because changes to a running fleet go through the users' own review.
+func (r *repository) requireMerge(p *Plan, file *fleetFile, merged []byte, hasStarted bool) (mayContinue bool, err error) {
+	source := r.git.SourceBranch
+	if controller.SameValues(merged, file.text) {
+		return true, nil
+	}
+
+	// The only difference is the keys that bootstrap adds. They are written to the user's file first.
+	if bytes.Equal(merged, file.original) || controller.SameValues(merged, file.original) {
+		stop := fmt.Errorf("the fleet file has new keys; merge it into %s, and run the same command again", source)
+		p.stepf(func(context.Context) error { return stop }, "stop, so that you can merge that into %s", source)
+		return false, nil
+	}
+
+	remedy := "merge your change there, or use that file (git pull)"
+	if !hasStarted {
+		remedy += ". If the fleet has never run, delete the branch " + r.git.Branch + " to start again"
+	}
+	unmerged := fmt.Errorf("the fleet has been set up, and %s on the branch %s differs from your file; %s", rollout.FleetFile, source, remedy)
+	if !hasStarted || !r.mayPrepare(file) {
+		return false, unmerged
+	}
+
+	p.obstacle = errors.Join(p.obstacle, unmerged)
 	return true, nil
 }
 

@@ -228,7 +228,8 @@ func (s *secretPlanner) recipes(ctx context.Context) map[string]recipe {
 	registry := recipe{replaceRegistry, corev1.SecretTypeDockerConfigJson, fixed(s.registry)}
 
 	return map[string]recipe{
-		ours + spec.CASecret:     {data: s.authority},
+		ours + spec.CASecret:     {data: s.authority(spec.CASecret)},
+		ours + issuerSecret:      {secretType: corev1.SecretTypeTLS, data: s.authority(issuerSecret)},
 		ours + webhooksSecret:    {data: s.webhooks},
 		ours + certificateSecret: {replaceCertificate, corev1.SecretTypeTLS, s.certificate},
 		ours + f.Flux.Pull:       registry,
@@ -246,9 +247,12 @@ func (s *secretPlanner) recipes(ctx context.Context) map[string]recipe {
 	}
 }
 
-func (s *secretPlanner) authority(entries) (entries, error) {
-	_, err := s.keys.authority(s.fleet.Name)
-	return s.keys.copyFor(spec.CASecret), err
+// authority returns the function that makes a Secret with the fleet's CA.
+func (s *secretPlanner) authority(secret string) func(entries) (entries, error) {
+	return func(entries) (entries, error) {
+		_, err := s.keys.authority(s.fleet.Name)
+		return s.keys.copyFor(secret), err
+	}
 }
 
 func (s *secretPlanner) webhooks(entries) (entries, error) {

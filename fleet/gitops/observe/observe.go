@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -108,6 +109,19 @@ func New(cfg *rest.Config, place Place) (*Cluster, error) {
 		return nil, err
 	}
 	return &Cluster{cfg, client, place}, nil
+}
+
+// WithTransport returns the cluster with a transport that takes over the timeouts of requests, for example to retry them.
+func (c *Cluster) WithTransport(wrap func(http.RoundTripper) http.RoundTripper) (*Cluster, error) {
+	cfg := c.Config()
+	cfg.Timeout = 0
+	cfg.Wrap(wrap)
+
+	client, err := dynamic.NewForConfig(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Cluster{cfg, client, c.place}, nil
 }
 
 // Config returns the configuration for further clients of the cluster.
