@@ -5,15 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/term"
 
 	"github.com/barrage-im/barrage/fleet/gitops/bootstrap"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -104,12 +101,22 @@ func (o *bootstrapFlags) run(ctx context.Context, call *cli.Call, user *prompter
 
 	say := progress(call)
 	plan, err := bootstrap.NewPlan(ctx, bootstrap.Options{
-		File: call.Args[0], Keys: o.Keys, Scratch: scratch,
-		Kubeconfig: o.Kubeconfig, Repo: o.Repo, GitCredentials: o.GitCredentials, APIServers: servers, PlainHTTP: o.PlainHTTP,
-		Lost: o.Lost, Replace: o.Replace, RecoverKeys: o.RecoverKeys, Every: o.Every, Timeout: o.Timeout,
-		Ask:     user.ask,
-		Unready: o.unready,
-		Logf:    say,
+		File:           call.Args[0],
+		Keys:           o.Keys,
+		Scratch:        scratch,
+		Kubeconfig:     o.Kubeconfig,
+		Repo:           o.Repo,
+		GitCredentials: o.GitCredentials,
+		APIServers:     servers,
+		PlainHTTP:      o.PlainHTTP,
+		Lost:           o.Lost,
+		Replace:        o.Replace,
+		RecoverKeys:    o.RecoverKeys,
+		Every:          o.Every,
+		Timeout:        o.Timeout,
+		Ask:            user.ask,
+		Unready:        o.unready,
+		Logf:           say,
 	})
 	if err != nil {
 		return err
@@ -118,17 +125,7 @@ func (o *bootstrapFlags) run(ctx context.Context, call *cli.Call, user *prompter
 	for _, warning := range plan.Fleet.Warnings {
 		call.Warnf("%v", warning)
 	}
-	result := bootstrapResult{Steps: []string{}, Notes: append([]string{}, plan.Notes...)}
-	for i, step := range plan.Steps {
-		say("%d. %s", i+1, step.Text)
-		result.Steps = append(result.Steps, step.Text)
-	}
-	if len(plan.Steps) == 0 {
-		say("no steps: nothing is missing")
-	}
-	for _, note := range plan.Notes {
-		say("note: %s", note)
-	}
+	result := showBootstrapPlan(plan, say)
 
 	if o.DryRun {
 		return call.Printf(result, "nothing was changed")
@@ -150,6 +147,23 @@ func (o *bootstrapFlags) run(ctx context.Context, call *cli.Call, user *prompter
 	}
 	result.Ready = true
 	return call.Printf(result, "the fleet %s is ready, and its controller reaches %s", plan.Fleet.Name, strings.Join(clusters, ", "))
+}
+
+// showBootstrapPlan prints the steps and notes, and returns them for JSON.
+func showBootstrapPlan(plan *bootstrap.Plan, say func(format string, args ...any)) bootstrapResult {
+	result := bootstrapResult{Steps: []string{}, Notes: append([]string{}, plan.Notes...)}
+	for i, step := range plan.Steps {
+		say("%d. %s", i+1, step.Text)
+		result.Steps = append(result.Steps, step.Text)
+	}
+	if len(plan.Steps) == 0 {
+		say("no steps: nothing is missing")
+	}
+
+	for _, note := range plan.Notes {
+		say("note: %s", note)
+	}
+	return result
 }
 
 // progress returns a function that prints a line. With JSON, the lines stay out of the result.
@@ -180,52 +194,4 @@ func (o *bootstrapFlags) unready(ctx context.Context, f *spec.Fleet) string {
 		}
 	}
 	return ""
-}
-
-// A prompter asks for credentials on the terminal.
-type prompter struct {
-	call      *cli.Call
-	interrupt func()         // ends the command; a raw terminal sends no signal for Ctrl-C
-	terminal  *term.Terminal // the same for all questions, because it may have read ahead
-}
-
-// ask reads a line. It returns "" if there is no terminal, or if the user interrupts it.
-func (p *prompter) ask(ctx context.Context, prompt string, hidden bool) string {
-	in, ok := p.call.In.(*os.File)
-	if !ok || ctx.Err() != nil {
-		return ""
-	}
-	state, err := term.MakeRaw(int(in.Fd()))
-	if err != nil {
-		return ""
-	}
-	defer func() { _ = term.Restore(int(in.Fd()), state) }() // nothing more can be done
-
-	if p.terminal == nil {
-		p.terminal = term.NewTerminal(struct {
-			io.Reader
-			io.Writer
-		}{in, p.call.Err}, "")
-	}
-	p.terminal.SetPrompt(prompt + ": ")
-	read := p.terminal.ReadLine
-	if hidden {
-		read = func() (string, error) { return p.terminal.ReadPassword(prompt + ": ") }
-	}
-
-	answer := make(chan string, 1)
-	go func() { // a read of the terminal cannot be interrupted
-		if line, err := read(); err == nil {
-			answer <- strings.TrimSpace(line)
-		} else {
-			p.interrupt()
-		}
-	}()
-	select {
-	case line := <-answer:
-		return line
-	case <-ctx.Done():
-		fmt.Fprint(p.call.Err, "\r\n")
-		return ""
-	}
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
+// certificateLife is the default of barrage cert issue.
+const certificateLife = 365 * 24 * time.Hour
+
 // certificate returns the certificate that clients see: the user's, or one for tests.
 func (s *secretPlanner) certificate(entries) (entries, error) {
 	var hosts []string

@@ -84,7 +84,7 @@ func (k *keyFolder) compare(ctx context.Context, all clusters, f *spec.Fleet, ma
 		return fmt.Errorf("%w\nNothing was changed. Correct --keys, or the cluster's context. If the clusters are right, move these files away, and add --recover-keys. If a Secret is left from another fleet, delete it", errors.Join(mismatches...))
 	case len(lost) > 0:
 		return fmt.Errorf("the clusters have keys that %s lacks: %s\nNothing was changed. Correct --keys, or restore the folder from your backup. Without a backup, add --recover-keys; that cannot recover %s, %s and %s",
-			k.dir, list(slices.Compact(slices.Sorted(slices.Values(lost)))), tokensKey, adminKey, filterKey)
+			k.dir, joinNames(slices.Compact(slices.Sorted(slices.Values(lost)))), tokensKey, adminKey, filterKey)
 	case mayRecover:
 		return k.recoverPublicFiles(ctx, all, f)
 	}

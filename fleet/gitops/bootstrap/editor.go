@@ -17,11 +17,11 @@ import (
 
 // An editor adds keys to a fleet file. It keeps all other text as it is, which a YAML library would not.
 type editor struct {
-	name    string
-	lines   []string
-	origins []int    // for each line, its number in the original; an added line has that of the line before it
-	added   []string // the keys
-	err     error    // the first one
+	name      string
+	lines     []string
+	origins   []int // for each line, its number in the original; an added line has that of the line before it
+	addedKeys []string
+	err       error // the first one
 }
 
 func newEditor(name string, text []byte) *editor {
@@ -63,7 +63,7 @@ func (e *editor) add(key string, value any) {
 	if lines, err := e.keyLines(); err != nil || lines[key] == 0 {
 		e.err = fmt.Errorf("%s: cannot add %s; write the section %s with one key on each line", e.name, key, section)
 	}
-	e.added = append(e.added, key)
+	e.addedKeys = append(e.addedKeys, key)
 }
 
 // addInBraces puts an entry behind the brace that opening matches, as in "git: {url: ...}". It reports whether the line has one.
@@ -110,7 +110,7 @@ func (e *editor) replace(key, old, text string) {
 	for i, line := range e.lines {
 		e.lines[i] = strings.ReplaceAll(line, old, text)
 	}
-	e.added = append(e.added, key)
+	e.addedKeys = append(e.addedKeys, key)
 }
 
 // isBlank reports whether a line has at most a comment.

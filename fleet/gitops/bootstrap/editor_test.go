@@ -29,8 +29,8 @@ func TestCompleteUnderstandsEveryLayout(t *testing.T) {
 		"wide, comments": strings.Replace(block, git, "git: # ours\n    author:\n# who\n        name: a\n        email: a@b\n    url: https://git.example.com/f.git\ncontroller:\n", 1),
 	} {
 		keys := &keyFolder{files: entries{}}
-		file, err := complete("fleet.yaml", []byte(text), keys, usualBranch, true)
-		if err != nil {
+		file := &fleetFile{name: "fleet.yaml", original: []byte(text)}
+		if err := file.complete(keys, usualBranch, true); err != nil {
 			t.Errorf("%s: %v", layout, err)
 			continue
 		}
@@ -41,8 +41,10 @@ func TestCompleteUnderstandsEveryLayout(t *testing.T) {
 		if got, want := strings.Count(string(file.text), "#"), strings.Count(text, "#"); got != want {
 			t.Errorf("%s: %d comments are left, want %d", layout, got, want)
 		}
-		if again, err := complete("fleet.yaml", file.text, keys, usualBranch, true); err != nil || len(again.added) > 0 {
-			t.Errorf("%s: the second time: %v, %+v", layout, err, again)
+
+		again := &fleetFile{name: "fleet.yaml", original: file.text}
+		if err := again.complete(keys, usualBranch, true); err != nil || len(again.addedKeys) > 0 {
+			t.Errorf("%s: the second time: got the error %v and the keys %q, want none", layout, err, again.addedKeys)
 		}
 	}
 }

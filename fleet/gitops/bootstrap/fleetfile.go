@@ -21,62 +21,78 @@ var errOneBranch = errors.New("this fleet runs from one branch, so nothing was c
 
 // A fleetFile is the user's file, with the keys that bootstrap adds.
 type fleetFile struct {
-	original, text []byte
-	added          []string // the keys
+	name     string
+	original []byte
 
-	given    *spec.Fleet // the original, which may be incomplete
-	fleet    *spec.Fleet
-	rendered render.Files
+	// Set by complete.
+	given     *spec.Fleet // the original, which may be incomplete
+	text      []byte
+	addedKeys []string
+	fleet     *spec.Fleet // of text
+	rendered  render.Files
 }
 
-// complete adds what a fleet file needs, and validates the result. It adds the private keys to the folder.
+// complete adds what the original needs, and validates the result. It adds the private keys to the folder.
 // A fleet that runs gets only what its controller needs.
-func complete(name string, original []byte, keys *keyFolder, sourceBranch string, isNew bool) (*fleetFile, error) {
-	given, err := spec.Decode(name, original)
-	if err != nil {
-		return nil, &ops.UsageError{Err: err}
-	}
-	if given.Has("git.branch") && given.Git.SourceBranch == "" {
-		return nil, ops.Usagef("%w", given.Errorf("git.branch", "bootstrap needs two branches: for a new fleet, name yours in git.source_branch instead; for a running one, run barrage fleet migrate"))
-	}
-	if len(given.Clusters()) == 0 {
-		_, err := spec.Parse(name, original)
-		return nil, &ops.UsageError{Err: err}
+func (file *fleetFile) complete(keys *keyFolder, sourceBranch string, isNew bool) error {
+	if err := file.decode(); err != nil {
+		return &ops.UsageError{Err: err}
 	}
 
-	e := newEditor(name, original)
+	e := newEditor(file.name, file.original)
 	if isNew {
 		e.add("git.source_branch", sourceBranch)
 		e.add("git.branch", "rendered")
 		e.add("git.secret", "fleet-git")
 		e.add("secrets.certificates", spec.ByJob)
-		if err := addSigningKeys(e, given, keys); err != nil {
-			return nil, err
+		if err := addSigningKeys(e, file.given, keys); err != nil {
+			return err
 		}
 	}
-	if err := addController(e, given, keys, isNew); err != nil {
-		return nil, err
+	if err := addController(e, file.given, keys, isNew); err != nil {
+		return err
 	}
 	if e.err != nil {
-		return nil, &ops.UsageError{Err: e.err}
+		return &ops.UsageError{Err: e.err}
 	}
 
-	file := &fleetFile{original: original, text: original, added: e.added, given: given}
-	if len(e.added) > 0 {
-		file.text = e.text()
+	text := file.original
+	if len(e.addedKeys) > 0 {
+		text = e.text()
 	}
-	if err := file.render(name); err != nil {
-		return nil, &ops.UsageError{Err: e.inOriginal(err)}
+	if bytes.Equal(text, file.text) {
+		return nil // an earlier call has rendered it, which is slow
 	}
 
+	file.text = text
+	file.addedKeys = e.addedKeys
+	if err := file.render(); err != nil {
+		return &ops.UsageError{Err: e.inOriginal(err)}
+	}
 	for i, warning := range file.fleet.Warnings {
 		file.fleet.Warnings[i] = e.inOriginal(warning)
 	}
-	return file, nil
+	return nil
 }
 
-func (file *fleetFile) render(name string) (err error) {
-	if file.fleet, err = spec.Parse(name, file.text); err != nil {
+// decode reads the original, and returns an error if it cannot be completed.
+func (file *fleetFile) decode() (err error) {
+	if file.given, err = spec.Decode(file.name, file.original); err != nil {
+		return err
+	}
+	if file.given.Has("git.branch") && file.addsBranches() {
+		return file.given.Errorf("git.branch", "bootstrap needs two branches: for a new fleet, name yours in git.source_branch instead; for a running one, run barrage fleet migrate")
+	}
+
+	// The controller needs a cluster. Parse has the words for its absence.
+	if len(file.given.Clusters()) == 0 {
+		_, err = spec.Parse(file.name, file.original)
+	}
+	return err
+}
+
+func (file *fleetFile) render() (err error) {
+	if file.fleet, err = spec.Parse(file.name, file.text); err != nil {
 		return err
 	}
 	components, err := controller.Validate(file.fleet)
@@ -89,15 +105,6 @@ func (file *fleetFile) render(name string) (err error) {
 
 // addsBranches reports whether the original has only one branch.
 func (file *fleetFile) addsBranches() bool { return file.given.Git.SourceBranch == "" }
-
-// checkURLHasNoToken returns an error if git.url may contain a token, as in https://TOKEN@host/fleet.git.
-// Nobody can tell a token from a user name, so both are refused. A fleet that runs cannot change its URL, and is not checked.
-func checkURLHasNoToken(f *spec.Fleet) error {
-	if !f.Git.HasHTTPUser() {
-		return nil
-	}
-	return &ops.UsageError{Err: f.Errorf("git.url", "the part before @ may be a token, and this file goes into Git; remove that part, and set GIT_USER and GIT_TOKEN instead")}
-}
 
 // hasVerifier reports whether a process is told how to verify tokens.
 func hasVerifier(t spec.Tokens, p spec.Process) bool {
@@ -138,6 +145,7 @@ func addSigningKeys(e *editor, given *spec.Fleet, keys *keyFolder) error {
 	return nil
 }
 
+// addKey adds the public half of a file in the key folder to the fleet file.
 func addKey(e *editor, at string, keys *keyFolder, file string) error {
 	key, err := keys.publicKey(file)
 	if err == nil {
@@ -146,6 +154,7 @@ func addKey(e *editor, at string, keys *keyFolder, file string) error {
 	return err
 }
 
+// addController adds the section controller, with what its canaries need to trust the edges and to sign in.
 func addController(e *editor, given *spec.Fleet, keys *keyFolder, isNew bool) error {
 	needsTestCertificate := given.Edge.TLS && given.Secrets.PublicIssuer == "" && !keys.has(publicCert)
 	if isNew && needsTestCertificate && !keys.has(publicCA) {

@@ -12,10 +12,10 @@ import (
 
 // A grant gives the controller its access to the clusters.
 type grant struct {
-	servers map[string]string // Options.APIServers
-	home    *cluster
-	config  *access.Kubeconfig
-	missing clusters // those whose token or address the controller lacks
+	servers         map[string]string // Options.APIServers
+	home            *cluster
+	config          *access.Kubeconfig
+	missingClusters clusters // those whose token or address the controller lacks
 }
 
 func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *grant, err error) {
@@ -40,25 +40,25 @@ func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *g
 		if why := access.OnlyFromHere(c.observed.Config()); why != "" && g.servers[c.Name] == "" {
 			return nil, fmt.Errorf("the controller cannot reach %s as you do, because %s; give the address for pods with --api-server %[1]s=https://HOST:PORT", c.Name, why)
 		}
-		g.missing = append(g.missing, c)
+		g.missingClusters = append(g.missingClusters, c)
 	}
 	return g, nil
 }
 
 func (g *grant) plan(p *Plan) {
-	if len(g.missing) == 0 && g.config.IsSaved() {
+	if len(g.missingClusters) == 0 && g.config.IsSaved() {
 		return
 	}
 
 	var targets []string
-	for _, c := range g.missing {
+	for _, c := range g.missingClusters {
 		targets = append(targets, c.Name+" at "+cmp.Or(g.servers[c.Name], c.observed.Config().Host))
 	}
-	p.stepf(func(ctx context.Context) error { return g.apply(ctx, p.wait) }, "%s: give the controller access to %s", g.home.Name, cmp.Or(list(targets), "its cluster"))
+	p.stepf(func(ctx context.Context) error { return g.apply(ctx, p.wait) }, "%s: give the controller access to %s", g.home.Name, cmp.Or(joinNames(targets), "its cluster"))
 }
 
 func (g *grant) apply(ctx context.Context, w *waiter) error {
-	for _, c := range g.missing {
+	for _, c := range g.missingClusters {
 		// Flux creates the account and its roles, so a failure may pass.
 		err := w.until(ctx, func(ctx context.Context) (string, error) {
 			err := g.config.Add(ctx, c.observed.Config(), c.Context)

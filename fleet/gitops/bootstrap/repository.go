@@ -49,7 +49,7 @@ func openRepository(ctx context.Context, l *logins, file *fleetFile, keys *keyFo
 		signer = keys.path(signerKey)
 	}
 	r = &repository{git: f.Git, remedy: l.gitRemedy()}
-	if r.clone, err = openClone(l.Options, f, "push", l.push, signer); err != nil {
+	if r.clone, err = openClone(l.Options, f, "push", l.controllerGit, signer); err != nil {
 		return nil, err
 	}
 	if r.head, r.files, err = r.fetchManifests(ctx, f.Git.Branch); err != nil {
@@ -76,8 +76,8 @@ func openRepository(ctx context.Context, l *logins, file *fleetFile, keys *keyFo
 		}
 	}
 
-	if l.read != nil {
-		if err := tryFetch(ctx, l.Options, f, "read", l.read); err != nil {
+	if l.fluxGit != nil {
+		if err := tryFetch(ctx, l.Options, f, "read", l.fluxGit); err != nil {
 			return nil, fmt.Errorf("%w; check GIT_READ_TOKEN", err)
 		}
 	}
@@ -220,7 +220,7 @@ func (r *repository) requireMerge(p *Plan, file *fleetFile, merged []byte, hasSt
 func (r *repository) mayPrepare(file *fleetFile) bool {
 	text, _ := r.fleetFileAt(r.head) // nothing is an invalid file
 	running, err := spec.Decode(rollout.FleetFile, text)
-	if err != nil || len(file.added) > 0 {
+	if err != nil || len(file.addedKeys) > 0 {
 		return false
 	}
 
@@ -249,60 +249,4 @@ func (r *repository) checkUnused(ctx context.Context, merged []byte, f *spec.Fle
 		return errOneBranch
 	}
 	return fmt.Errorf("the fleet has been set up with the branch %s; correct git.branch", other.Git.Branch)
-}
-
-func (r *repository) push(ctx context.Context, draft *gitrepo.Draft, message, branch string) (commit string, err error) {
-	draft.Author = gitrepo.Author(r.git.Author)
-	if commit, err = draft.Commit(ctx, message+"\n"); err != nil {
-		return "", err
-	}
-
-	err = r.clone.Push(ctx, commit, branch)
-	switch {
-	case errors.Is(err, gitrepo.ErrRefused):
-		return "", fmt.Errorf("%w; the token must be allowed to push there, and your server may need git.author or git.signers", err)
-	case err != nil:
-		return "", fmt.Errorf("push to %s: %w; run the same command again", branch, err)
-	}
-	return commit, nil
-}
-
-// pushSource commits the fleet file. If the branch is protected, it proposes the commit, and returns an error that says so.
-func (r *repository) pushSource(ctx context.Context, file *fleetFile) error {
-	message := "fleet: describe the fleet " + file.fleet.Name
-	draft := r.clone.Draft(r.sourceHead)
-	draft.Write(rollout.FleetFile, file.text)
-	commit, err := r.push(ctx, draft, message, r.git.SourceBranch)
-	if err == nil {
-		r.sourceHead = commit
-	}
-	if !errors.Is(err, gitrepo.ErrRefused) || r.sourceHead == "" {
-		return err
-	}
-
-	proposed, err := r.fetch(ctx, proposalBranch)
-	if err != nil {
-		return err
-	}
-	draft = r.clone.Draft(cmp.Or(proposed, r.sourceHead))
-	draft.Write(rollout.FleetFile, file.text)
-	if !draft.Unchanged() {
-		if _, err := r.push(ctx, draft, message, proposalBranch); err != nil {
-			return err
-		}
-	}
-	return fmt.Errorf("the branch %s is protected; merge the branch %s into it, and run the same command again", r.git.SourceBranch, proposalBranch)
-}
-
-// pushManifests creates the clusters' branch. It gets a history of its own, so that Flux never sees the source's other files.
-func (r *repository) pushManifests(ctx context.Context, file *fleetFile) error {
-	draft := r.clone.Draft("")
-	draft.Copy(rollout.FleetFile, r.sourceHead)
-	draft.Copy("secrets", r.sourceHead)
-	for name, content := range file.rendered {
-		draft.Write(name, content)
-	}
-
-	_, err := r.push(ctx, draft, "fleet: start the fleet "+file.fleet.Name+"\n\nRendered from "+r.sourceHead, r.git.Branch)
-	return err
 }

@@ -20,10 +20,10 @@ import (
 // A waiter waits for the clusters. Meanwhile it tells the user which DNS names to point where.
 type waiter struct {
 	Options
-	fleet     *spec.Fleet
-	clusters  clusters
-	announces bool            // names may still be missing in DNS
-	pointed   map[string]bool // the lines about names that have been printed
+	fleet          *spec.Fleet
+	clusters       clusters
+	announcesNames bool            // names may still be missing in DNS
+	printedLines   map[string]bool // the lines about names that have been printed
 }
 
 // until calls check until it waits for nothing, fails, or takes too long.
@@ -51,7 +51,7 @@ func (w *waiter) until(ctx context.Context, check rollout.StepFunc) error {
 func (w *waiter) untilReady(ctx context.Context) error {
 	return w.until(ctx, func(ctx context.Context) (string, error) {
 		waits := w.Unready(ctx, w.fleet)
-		w.announces = w.announces || waits != ""
+		w.announcesNames = w.announcesNames || waits != ""
 		w.announce(ctx)
 		if waits != "" {
 			return waits, nil
@@ -93,7 +93,7 @@ func (w *waiter) whileAnnouncing(ctx context.Context, run func(context.Context) 
 	announcing, stop := context.WithCancel(ctx)
 	defer stop()
 
-	w.announces = true
+	w.announcesNames = true
 	group.Go(func() {
 		_ = rollout.Repeat(announcing, w.Every, func(ctx context.Context) (string, error) { // it ends only with its context
 			w.announce(ctx)
@@ -105,7 +105,7 @@ func (w *waiter) whileAnnouncing(ctx context.Context, run func(context.Context) 
 
 // announce prints each name once its load balancer has an address.
 func (w *waiter) announce(ctx context.Context) {
-	if !w.announces {
+	if !w.announcesNames {
 		return
 	}
 
@@ -114,8 +114,8 @@ func (w *waiter) announce(ctx context.Context) {
 		for _, n := range w.names(c) {
 			address := services[n.service].Address
 			line := fmt.Sprintf("point %s at %s (%s, Service %s)", n.host, address, c.Name, n.service)
-			if _, err := netip.ParseAddr(n.host); err != nil && address != "" && address != n.host && !w.pointed[line] {
-				w.pointed[line] = true
+			if _, err := netip.ParseAddr(n.host); err != nil && address != "" && address != n.host && !w.printedLines[line] {
+				w.printedLines[line] = true
 				w.Logf("%s", line)
 			}
 		}
