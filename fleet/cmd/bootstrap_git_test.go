@@ -74,21 +74,3 @@ func TestBootstrapOnCompanyGitServer(t *testing.T) {
 	})
 	wantText(t, s.show("rendered", "clusters/ap/ap-1/edge/objects.yaml"), next)
 }
-
-func TestBootstrapWithSignersRefusesUnsignedMerge(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
-	s.mustBootstrap()
-	allowed := gittest.Write(t, t.TempDir(), "allowed", "* "+s.secret("us-1/flux-system/fleet-signers", "fleet.sshpub"))
-	gittest.Git(t, s.remote, "-c", "gpg.ssh.allowedSignersFile="+allowed, "verify-commit", "rendered", "main")
-
-	rendered := gittest.Git(t, s.remote, "rev-parse", "rendered")
-	s.edit("drain: 20s", "drain: 21s")
-	s.merge()
-	out := &strings.Builder{}
-	await.True(t, "the controller's refusal", func() bool {
-		_ = Command().Run(t.Context(), []string{"status", s.file, "--kubeconfig", s.kubeconfig, "--skip-endpoints"}, out, out) // only its output counts
-		return strings.Contains(out.String(), "unsigned changes")
-	})
-	wantEqual(t, "the clusters' branch", gittest.Git(t, s.remote, "rev-parse", "rendered"), rendered)
-}

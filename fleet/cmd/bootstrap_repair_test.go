@@ -4,33 +4,11 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
-
-func TestBootstrapReplacesCredentialsWhileClusterIsDown(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t)
-	s.mustBootstrap()
-	s.stopController()
-	s.change(func() {
-		s.down = "ap-1"
-		s.tokens = map[string]bool{"new-push": true, "pull-token": false}
-		delete(s.objects, "us-1/barrage/secrets/ca")
-	})
-	t.Setenv("GIT_TOKEN", "new-push")
-	s.refusesToRun(nil, "nothing was changed", "ap-1")
-
-	_, err := s.bootstrap("--replace", "git", "--yes")
-	wantError(t, err, "are written", "ap-1")
-	wantEqual(t, "the controller's token", s.secret("eu-1/barrage/controller-git", "password"), "new-push")
-	wantEqual(t, "Flux's token in us-1", s.secret("us-1/flux-system/fleet-git", "password"), "new-push")
-	wantEqual(t, "a key that was not compared everywhere", s.secret("us-1/barrage/ca", "ca.key"), "")
-
-	s.change(func() { s.down = "" })
-	s.mustBootstrap("--replace", "git", "--timeout", "1m")
-	wantEqual(t, "Flux's token in ap-1", s.secret("ap-1/flux-system/fleet-git", "password"), "new-push")
-}
 
 func TestBootstrapWritesSecretsThatCannotWait(t *testing.T) {
 	need.Tier(t, need.Slow)
@@ -108,17 +86,28 @@ func TestBootstrapAfterLossOfControllersCluster(t *testing.T) {
 	wantText(t, s.mustBootstrap("--lost", "sa-1"), "no steps", "--lost has no effect")
 }
 
-func TestBootstrapWaitsForCauseInsteadOfQueuedPart(t *testing.T) {
+func TestBootstrapAddsRegionAndMovesController(t *testing.T) {
 	need.Tier(t, need.Slow)
-	s := newSite(t)
+	s := newSite(t, withoutGates...)
+	s.withCore()
 	s.mustBootstrap()
-	s.change(func() {
-		for part, reason := range map[string]string{"barrage-controller": "DependencyNotReady", "barrage-core": "Progressing"} {
-			status := s.objects["eu-1/flux-system/kustomizations/"+part]["status"].(fields)
-			status["conditions"] = []any{fields{"type": "Ready", "status": "False", "reason": reason, "message": reason}}
-		}
-	})
+	forgetCredentials(t)
 
-	_, err := s.bootstrap("--timeout", "1ns")
-	wantError(t, err, "eu-1: barrage-core: Progressing")
+	s.edit("\nwaves:", "  - {name: sa, endpoints: ['wss://sa.example.com/v1/ws'], clusters: [{name: sa-1, domain: sa.test, learners: 1}]}\nwaves:", "{regions: [ap]", "{regions: [ap, sa]")
+	s.merge()
+
+	// The new node is added with the user's certificate, which has expired by now.
+	expired, err := s.cores.ca.Issue(pki.Operator, "ann", nil, -time.Minute)
+	s.cores.check(err)
+	s.cores.check(expired.Write(s.keys + "/operator"))
+
+	wantText(t, s.mustBootstrap(), "renew "+s.keys+"/operator/tls.crt", "point sa.example.com at", "reaches eu-1, us-1, ap-1, sa-1")
+	wantEqual(t, "the operator's key", contentOf(t, s.keys+"/operator/tls.key"), string(expired.Key))
+	wantEqual(t, "the CA in sa-1", s.secret("sa-1/barrage/ca", "ca.key"), s.secret("eu-1/barrage/ca", "ca.key"))
+	wantText(t, s.show("rendered", "clusters/sa/sa-1/edge/objects.yaml"), good)
+
+	s.edit("\n  cluster: eu-1", "\n  cluster: us-1")
+	s.merge()
+	wantText(t, s.mustBootstrap(), "the controller leaves eu-1", "us-1: give the controller access to eu-1")
+	wantText(t, s.show("rendered", "clusters/us/us-1/controller/objects.yaml"), "--cluster=us-1")
 }

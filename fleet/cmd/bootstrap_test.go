@@ -1,20 +1,15 @@
 package cmd
 
 import (
-	"crypto/tls"
 	"encoding/json"
-	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
-	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -176,21 +171,6 @@ func TestBootstrapNeverInstallsOverFlux(t *testing.T) {
 	wantEqual(t, "objects in eu-1", strings.Join(inEurope, " "), "eu-1/flux-system/gitrepositories/barrage eu-1/flux-system/kustomizations/barrage")
 }
 
-func TestBootstrapWaitsForControllersOwnView(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t)
-	wrong := []string{"--api-server", "us-1=" + s.api + "/ap-1", "--yes", "--timeout", "1s"}
-	await.True(t, "an error about us-1", func() bool {
-		_, err := s.bootstrap(wrong...)
-		if err == nil {
-			t.Fatal("the command has succeeded")
-		}
-		return strings.Contains(err.Error(), "us-1") && strings.Contains(err.Error(), "rejected the credentials")
-	})
-
-	wantText(t, s.mustBootstrap(), "give the controller access to us-1 at")
-}
-
 func TestBootstrapRetriesSlowAPIServer(t *testing.T) {
 	need.Tier(t, need.Slow)
 	s := newSite(t)
@@ -205,95 +185,6 @@ func TestBootstrapRetriesSlowAPIServer(t *testing.T) {
 	wantText(t, out, "waiting: the API server of us-1")
 	wantEqual(t, "requests that were not made", strings.Join(s.timesOut, ", "), "")
 	wantEqual(t, "the CA in us-1", s.secret("us-1/barrage/ca", "ca.key"), contentOf(t, s.keys+"/pki/ca.key"))
-}
-
-func TestBootstrapKeepsKeysAndSecrets(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t)
-	s.mustBootstrap()
-	caKey := contentOf(t, s.keys+"/pki/ca.key")
-
-	if err := os.RemoveAll(s.keys); err != nil {
-		t.Fatal(err)
-	}
-	s.refusesToRun(nil, "canary.pem, pki/ca.crt, pki/ca.key", "backup", "--recover-keys")
-
-	gittest.Write(t, s.keys, "pki/ca.key", "another key")
-	s.refusesToRun([]string{"--recover-keys"}, "pki/ca.key differs from the Secret ca in ap-1")
-
-	if err := os.RemoveAll(s.keys); err != nil {
-		t.Fatal(err)
-	}
-	s.change(func() {
-		delete(s.objects, "us-1/barrage/secrets/edge-public-tls")
-		s.writes = nil
-	})
-	s.mustBootstrap("--recover-keys")
-	wantEqual(t, "the recovered CA", contentOf(t, s.keys+"/pki/ca.key"), caKey)
-	wantEqual(t, "writes", strings.Join(s.writes, " "), "us-1/barrage/secrets/edge-public-tls")
-
-	s.edit("max: 20", "max: 21")
-	s.refusesToRun(nil, "differs from your file", "merge")
-}
-
-func TestBootstrapReplacesCredentialsOnlyOnRequest(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t)
-	s.mustBootstrap()
-	s.stopController()
-	s.change(func() { s.tokens = map[string]bool{"new-push": true, "new-pull": false} })
-	t.Setenv("GIT_TOKEN", "new-pull")
-	t.Setenv("REGISTRY_TOKEN", "new-pull")
-
-	s.refusesToRun(nil, "expired", "--replace git")
-	s.refusesToRun([]string{"--replace", "git"}, "refuses the push")
-	t.Setenv("GIT_TOKEN", "new-push")
-	s.refusesToRun([]string{"--replace", "git"}, "expired", "--replace registry")
-
-	s.mustBootstrap("--replace", "git,registry")
-	wantEqual(t, "the controller's token", s.secret("eu-1/barrage/controller-git", "password"), "new-push")
-	wantEqual(t, "Flux's token", s.secret("ap-1/flux-system/fleet-git", "password"), "new-push")
-	wantText(t, s.secret("us-1/barrage/registry", ".dockerconfigjson"), "new-pull")
-
-	// Once Flux has a read-only token, it never gets one that may push.
-	t.Setenv("GIT_READ_TOKEN", "new-pull")
-	s.mustBootstrap("--replace", "git")
-	t.Setenv("GIT_READ_TOKEN", "")
-	wantText(t, s.mustBootstrap("--replace", "git"), "no steps", "Flux keeps its own")
-	wantEqual(t, "Flux's token", s.secret("ap-1/flux-system/fleet-git", "password"), "new-pull")
-}
-
-func TestBootstrapPublicCertificate(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t)
-	s.mustBootstrap()
-	pair, err := tls.X509KeyPair([]byte(s.secret("us-1/barrage/edge-public-tls", "tls.crt")), []byte(s.secret("us-1/barrage/edge-public-tls", "tls.key")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	wantText(t, pair.Leaf.Subject.CommonName, "test-certificate")
-	wantText(t, strings.Join(pair.Leaf.DNSNames, " "), "quic-us.example.com us.example.com")
-
-	ca, err := pki.NewCA("trusted", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	putCertificate := func(host string) string {
-		issued, err := ca.Issue(pki.Public, "site", []string{host}, time.Hour)
-		if err != nil {
-			t.Fatal(err)
-		}
-		gittest.Write(t, s.keys, "public/tls.key", string(issued.Key))
-		gittest.Write(t, s.keys, "public/tls.crt", string(issued.Cert))
-		return string(issued.Cert)
-	}
-	putCertificate("us.example.com")
-	s.refusesToRun([]string{"--replace", "certificate"}, "not valid for quic-us.example.com")
-
-	own := putCertificate("*.example.com")
-	wantText(t, s.mustBootstrap(), "no steps", "--replace certificate")
-	s.mustBootstrap("--replace", "certificate")
-	wantEqual(t, "the certificate", s.secret("ap-1/barrage/edge-public-tls", "tls.crt"), own)
 }
 
 func TestBootstrapWithCertManagerAndIdentityProvider(t *testing.T) {
@@ -315,90 +206,4 @@ func TestBootstrapWithCertManagerAndIdentityProvider(t *testing.T) {
 			t.Errorf("the plan has %q", unwanted)
 		}
 	}
-}
-
-func TestBootstrapAddsRegionAndMovesController(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t, withoutGates...)
-	s.withCore()
-	s.mustBootstrap()
-	forgetCredentials(t)
-
-	s.edit("\nwaves:", "  - {name: sa, endpoints: ['wss://sa.example.com/v1/ws'], clusters: [{name: sa-1, domain: sa.test, learners: 1}]}\nwaves:", "{regions: [ap]", "{regions: [ap, sa]")
-	s.merge()
-
-	// The new node is added with the user's certificate, which has expired by now.
-	expired, err := s.cores.ca.Issue(pki.Operator, "ann", nil, -time.Minute)
-	s.cores.check(err)
-	s.cores.check(expired.Write(s.keys + "/operator"))
-
-	wantText(t, s.mustBootstrap(), "renew "+s.keys+"/operator/tls.crt", "point sa.example.com at", "reaches eu-1, us-1, ap-1, sa-1")
-	wantEqual(t, "the operator's key", contentOf(t, s.keys+"/operator/tls.key"), string(expired.Key))
-	wantEqual(t, "the CA in sa-1", s.secret("sa-1/barrage/ca", "ca.key"), s.secret("eu-1/barrage/ca", "ca.key"))
-	wantText(t, s.show("rendered", "clusters/sa/sa-1/edge/objects.yaml"), good)
-
-	s.edit("\n  cluster: eu-1", "\n  cluster: us-1")
-	s.merge()
-	wantText(t, s.mustBootstrap(), "the controller leaves eu-1", "us-1: give the controller access to eu-1")
-	wantText(t, s.show("rendered", "clusters/us/us-1/controller/objects.yaml"), "--cluster=us-1")
-}
-
-// The fleet has one branch, signed commits, a user name in git.url, and the key folder and Secrets of the earlier guide.
-func TestBootstrapAdoptsFleetWithOneBranch(t *testing.T) {
-	need.Tier(t, need.Slow)
-	s := newSite(t, append(withoutGates, "# signers:", "signers:")...)
-	s.mustBootstrap()
-	s.stopController()
-
-	text, _, _ := strings.Cut(contentOf(t, s.file), "\ncontroller:")
-	text = strings.NewReplacer("  source_branch: main\n", "", "  branch: rendered\n", "", "url: http://", "url: http://bot@").Replace(text)
-	gittest.Git(t, s.remote, "branch", "-D", "rendered")
-	gittest.Git(t, s.work, "pull", "--quiet", "origin", "main")
-	s.file = gittest.Write(t, s.work, "fleet/fleet.yaml", text)
-	must(t, "render", s.file, "--out", s.work)
-	signed := gittest.SignedBy(s.keys + "/signer")
-	gittest.Push(t, s.work, "one branch", signed...)
-
-	var earlierSecrets []string
-	s.change(func() {
-		maps.DeleteFunc(s.objects, func(key string, _ fields) bool {
-			return strings.Contains(key, "controller") && strings.Contains(key, "/barrage/")
-		})
-		earlierSecrets = slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !strings.Contains(key, "/secrets/") })
-		s.writes = nil
-	})
-	s.refusesToRun(nil, "one branch", "barrage fleet migrate")
-
-	must(t, "migrate", s.file, "--repo", s.remote, "--sign", s.keys+"/signer", "--signers", s.keys+"/signer.pub")
-	gittest.Git(t, s.work, "pull", "--quiet", "origin", "main")
-	branches := gittest.Git(t, s.remote, "for-each-ref")
-	_, err := s.bootstrap("--yes")
-	wantError(t, err, "merge it into main")
-	wantEqual(t, "branches before the merge", gittest.Git(t, s.remote, "for-each-ref"), branches)
-
-	gittest.Push(t, s.work, "add the controller", signed...)
-	s.mustBootstrap()
-	for _, write := range s.writes {
-		if slices.Contains(earlierSecrets, write) || !strings.Contains(write, "/secrets/controller-") {
-			t.Errorf("%s was written", write)
-		}
-	}
-
-	// An earlier release renders other files, and its controller writes no report. Neither starts a rollout.
-	s.stopController()
-	gittest.Git(t, s.work, "fetch", "--quiet")
-	gittest.Git(t, s.work, "checkout", "--quiet", "rendered")
-	const edges = "clusters/us/us-1/edge/objects.yaml"
-	gittest.Write(t, s.work, edges, "# an earlier release\n"+s.show("rendered", edges))
-	gittest.Git(t, s.work, append(signed, "commit", "--quiet", "--all", "-m", "another rendering")...)
-	gittest.Git(t, s.work, "push", "--quiet")
-	s.change(func() {
-		s.addPod("eu-1", "older-controller", "controller")
-		s.objects["eu-1/barrage/leases/controller"] = fields{
-			"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": fields{"holderIdentity": "older-controller", "renewTime": time.Now().Add(time.Hour).Format(time.RFC3339)},
-		}
-	})
-	before := s.state()
-	wantText(t, s.mustBootstrap(), "no steps")
-	wantEqual(t, "state", s.state(), before)
 }

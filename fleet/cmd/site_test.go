@@ -5,37 +5,21 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/http/cgi"
 	"net/http/httptest"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/tools/clientcmd"
-	"sigs.k8s.io/yaml"
-
-	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
-	"github.com/barrage-im/barrage/fleet/gitops/observe"
-	"github.com/barrage-im/barrage/fleet/gitops/observe/observetest"
-	"github.com/barrage-im/barrage/fleet/gitops/render"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -50,9 +34,9 @@ type site struct {
 	kubeconfig       string
 	api, gitURL      string
 	registry         string
-	flux             *gitrepo.Clone
 	controllerCancel func()
 	cores            *running // starts real core nodes; nil: there are none
+	interruptAt      string   // the user presses Ctrl-C when bootstrap prints this text
 
 	mu      sync.Mutex        // guards the fields below
 	objects map[string]fields // by CLUSTER/NAMESPACE/RESOURCE/NAME
@@ -72,7 +56,6 @@ func newSite(t *testing.T, edits ...string) *site {
 	t.Helper()
 	s := &site{t: t, objects: map[string]fields{}, applied: map[string]string{}, tokens: map[string]bool{"push-token": true, "pull-token": false}}
 	s.remote, s.work = gittest.New(t)
-	s.flux = gittest.Clone(t, s.remote, "")
 	s.refuses = func(string) bool { return false }
 
 	gitServer := httptest.NewServer(http.HandlerFunc(s.serveGit))
@@ -158,241 +141,6 @@ func (s *site) hook(script string) {
 	}
 }
 
-var servedKinds = strings.Fields(`Namespace Service ServiceAccount ConfigMap Secret ResourceQuota PersistentVolumeClaim Deployment StatefulSet Job CronJob NetworkPolicy Role
-	RoleBinding ClusterRole ClusterRoleBinding CustomResourceDefinition PodDisruptionBudget HorizontalPodAutoscaler GitRepository Kustomization Receiver Certificate Issuer
-	ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding`)
-
-// serveAPI serves paths such as /eu-1/apis/apps/v1/namespaces/barrage/deployments/edge.
-func (s *site) serveAPI(w http.ResponseWriter, r *http.Request) {
-	if strings.HasSuffix(r.URL.Path, "/older-controller/portforward") {
-		observetest.Forward(w, r, func(page io.Writer) {
-			for _, cluster := range siteClusters {
-				fmt.Fprintf(page, "barrage_fleet_cluster_known{cluster=%q,region=%q} 1\n", cluster, cluster[:2])
-			}
-		})
-		return
-	}
-	if pod, ok := strings.CutSuffix(r.URL.Path, "/portforward"); ok {
-		to, _ := s.cores.routes.Load(path.Base(pod)) // the other pods are core nodes
-		observetest.ForwardTo(w, r, to.(string))
-		return
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	cluster := parts[0]
-	parts = parts[min(len(parts), map[string]int{"api": 3, "apis": 4, "version": 2}[parts[1]]):]
-	namespace := ""
-	if len(parts) > 2 && parts[0] == "namespaces" {
-		namespace = parts[1]
-		parts = parts[2:]
-	}
-
-	var response any
-	code := http.StatusOK
-	slowRequest := slices.Index(s.timesOut, r.Method+" "+r.URL.Path)
-	switch token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "); {
-	case cluster == s.down:
-		code = http.StatusServiceUnavailable
-	case slowRequest >= 0:
-		s.timesOut = slices.Delete(s.timesOut, slowRequest, slowRequest+1)
-		code = http.StatusGatewayTimeout
-	case !slices.Contains([]string{"admin-token", "pod-token", "token-of-" + cluster}, token):
-		code = http.StatusUnauthorized
-	case len(parts) == 0:
-		var kinds []fields
-		for _, kind := range servedKinds {
-			kinds = append(kinds, fields{"kind": kind})
-		}
-		response = fields{"gitVersion": "v1.34.1", "resources": kinds}
-	case strings.HasSuffix(parts[0], "accessreviews"):
-		response = fields{"status": fields{"allowed": true}}
-	case parts[0] == "storageclasses":
-		response = fields{"items": []fields{{"metadata": fields{"name": "disk", "annotations": fields{"storageclass.kubernetes.io/is-default-class": "true"}}}}}
-	case r.Method == http.MethodGet:
-		s.reconcile(r.Context(), cluster)
-		response, code = s.read(r, cluster, namespace, parts)
-	default:
-		response, code = s.write(r, cluster, namespace, parts, token == "admin-token")
-	}
-
-	if code != http.StatusOK {
-		response = fields{"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": code, "message": http.StatusText(code)}
-	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(code)
-	_ = json.NewEncoder(w).Encode(response)
-}
-
-func (s *site) read(r *http.Request, cluster, namespace string, parts []string) (any, int) {
-	switch {
-	case slices.Equal(parts, []string{"namespaces", "kube-system"}):
-		return fields{"metadata": fields{"uid": cluster}}, http.StatusOK
-	case len(parts) > 1:
-		if o := s.objects[strings.Join([]string{cluster, namespace, parts[0], parts[1]}, "/")]; o != nil {
-			return o, http.StatusOK
-		}
-		return nil, http.StatusNotFound
-	}
-
-	items := []fields{}
-	_, name, _ := strings.Cut(r.URL.Query().Get("fieldSelector"), "metadata.name=")
-	selector, _ := labels.Parse(r.URL.Query().Get("labelSelector"))
-	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
-		matches, _ := path.Match(strings.Join([]string{cluster, cmp.Or(namespace, "*"), parts[0], cmp.Or(name, "*")}, "/"), key)
-		if matches && selector.Matches(labels.Set((&unstructured.Unstructured{Object: s.objects[key]}).GetLabels())) {
-			items = append(items, s.objects[key])
-		}
-	}
-	return fields{"apiVersion": "v1", "kind": "ObjectList", "items": items}, http.StatusOK
-}
-
-func (s *site) write(r *http.Request, cluster, namespace string, parts []string, byUser bool) (any, int) {
-	o := &unstructured.Unstructured{}
-	body, _ := io.ReadAll(r.Body)
-	if err := json.Unmarshal(body, &o.Object); err != nil {
-		s.t.Errorf("%s: %v", r.URL, err)
-	}
-	key := strings.Join([]string{cluster, namespace, parts[0], cmp.Or(o.GetName(), parts[len(parts)-1])}, "/")
-
-	needsDefinition := strings.Contains(o.GetAPIVersion(), "fluxcd.io") && s.objects[cluster+"//customresourcedefinitions/"+parts[0]+"."+path.Dir(o.GetAPIVersion())] == nil
-	switch {
-	case r.Header.Get("Content-Type") == "application/merge-patch+json" && s.objects[key] != nil:
-		s.objects[key] = spec.Merge(s.objects[key], o.Object)
-		return s.objects[key], http.StatusOK
-	case namespace != "" && s.objects[cluster+"//namespaces/"+namespace] == nil, needsDefinition:
-		return nil, http.StatusNotFound
-	case byUser && s.refuses(key):
-		return nil, http.StatusInternalServerError
-	case byUser:
-		s.writes = append(s.writes, key)
-	}
-
-	if o.Object["type"] == "kubernetes.io/service-account-token" {
-		o.Object["data"] = fields{"token": base64.StdEncoding.EncodeToString([]byte("token-of-" + cluster))}
-	}
-	if r.Method == http.MethodPatch {
-		o.Object = spec.Merge(s.objects[key], o.Object)
-	}
-	o.SetResourceVersion("1")
-	s.objects[key] = o.Object
-	return o.Object, http.StatusOK
-}
-
-// reconcile applies a cluster's folder, if its Flux has been started and may read the repository.
-func (s *site) reconcile(ctx context.Context, cluster string) {
-	root := "flux-system"
-	if s.objects[cluster+"/flux-system/kustomizations/barrage"] != nil {
-		root = "barrage"
-	}
-	source := s.objects[cluster+"/flux-system/gitrepositories/"+root]
-	if source == nil || s.objects[cluster+"/flux-system/kustomizations/"+root] == nil {
-		return
-	}
-	branch := observe.Text(&unstructured.Unstructured{Object: source}, "spec", "ref", "branch")
-	head, _ := os.ReadFile(filepath.Join(s.remote, "refs/heads", branch)) // it may not exist
-	commit := strings.TrimSpace(string(head))
-	revision := branch + "@sha1:" + commit
-
-	ready := []any{fields{"type": "Ready", "status": "True"}}
-	source["status"] = fields{"artifact": fields{"revision": revision}, "conditions": ready}
-	if _, valid := s.tokens[s.entry(cluster+"/flux-system/secrets/fleet-git", "password")]; !valid {
-		source["status"] = fields{"conditions": []any{fields{"type": "Ready", "status": "False", "message": "authentication required"}}}
-		return
-	}
-	if commit == "" || commit == s.applied[cluster] {
-		return
-	}
-
-	s.applied[cluster] = commit
-	maps.DeleteFunc(s.objects, func(key string, _ fields) bool {
-		return strings.HasPrefix(key, cluster+"/flux-system/kustomizations/barrage-")
-	})
-	_, err := s.flux.Fetch(context.WithoutCancel(ctx), branch)
-	files, filesErr := s.flux.Files(commit, "clusters/"+cluster[:2]+"/"+cluster)
-	if err := cmp.Or(err, filesErr); err != nil {
-		s.t.Error(err)
-	}
-	for name, content := range files {
-		if base := path.Base(name); base != "objects.yaml" && base != "barrage.yaml" {
-			continue
-		}
-		for document := range bytes.SplitSeq(content, []byte("\n---\n")) {
-			o := &unstructured.Unstructured{}
-			if o.Object, err = render.ParseObject(document); err != nil {
-				s.t.Error(err)
-			}
-			if o.GetKind() == "Service" {
-				o.SetLabels(map[string]string{"kustomize.toolkit.fluxcd.io/name": "barrage-" + path.Base(path.Dir(name))})
-			}
-			o.Object["status"] = fields{
-				"lastAppliedRevision": revision, "lastAttemptedRevision": revision, "conditions": ready, "readyReplicas": 2,
-				"loadBalancer": fields{"ingress": []any{fields{"ip": "192.0.2.1"}}},
-			}
-			s.objects[strings.Join([]string{cluster, o.GetNamespace(), strings.ToLower(o.GetKind()) + "s", o.GetName()}, "/")] = o.Object
-		}
-	}
-	if s.cores != nil {
-		s.startCore(cluster, files["clusters/"+cluster[:2]+"/"+cluster+"/core/objects.yaml"]) //nolint:contextcheck // it outlives the request
-	}
-}
-
-// withCore makes the clusters run real core nodes, one in each.
-func (s *site) withCore() {
-	ca, err := pki.NewCA("live", time.Now())
-	s.cores = &running{world: &world{t: s.t}, ca: ca, pods: map[string]*corePod{}, claims: map[string]*corev1.PersistentVolumeClaim{}, disks: map[string]string{}}
-	s.cores.check(err)
-	s.cores.check(ca.Write(s.keys + "/pki"))
-	s.t.Cleanup(func() {
-		for _, pod := range s.cores.pods {
-			pod.stop()
-		}
-	})
-
-	for _, region := range []string{"eu", "us", "ap"} {
-		s.edit(`core: ["core-`+region+`.example.com:7000"]`, "domain: "+region+".test")
-	}
-}
-
-func (s *site) startCore(cluster string, objects []byte) {
-	set := &appsv1.StatefulSet{}
-	var settings corev1.ConfigMap
-	for document := range bytes.SplitSeq(objects, []byte("\n---\n")) {
-		if bytes.Contains(document, []byte("\nkind: StatefulSet")) {
-			s.cores.check(yaml.Unmarshal(document, set))
-		} else if bytes.Contains(document, []byte("\nkind: ConfigMap")) {
-			s.cores.check(yaml.Unmarshal(document, &settings))
-		}
-	}
-
-	if name := set.Name + "-0"; set.Name != "" && s.cores.pods[name] == nil {
-		s.cores.start(name, set, settings.Data["core.yaml"])
-		s.addPod(cluster, name, "core")
-	}
-}
-
-// addPod adds a ready pod. The caller holds s.mu.
-func (s *site) addPod(cluster, name, app string) {
-	s.objects[cluster+"/barrage/pods/"+name] = fields{
-		"metadata": fields{"name": name, "labels": fields{"app.kubernetes.io/name": app}},
-		"status":   fields{"podIP": "127.0.0.1", "conditions": []any{fields{"type": "Ready", "status": "True"}}},
-	}
-}
-
-// entry returns an entry of a Secret. The caller holds s.mu.
-func (s *site) entry(key, entry string) string {
-	value, _ := base64.StdEncoding.DecodeString(observe.Text(&unstructured.Unstructured{Object: s.objects[key]}, "data", entry))
-	return string(value)
-}
-
-// secret returns an entry of the Secret CLUSTER/NAMESPACE/NAME.
-func (s *site) secret(id, entry string) string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.entry(path.Dir(id)+"/secrets/"+path.Base(id), entry)
-}
-
 // change runs a function that changes the site.
 func (s *site) change(do func()) {
 	s.mu.Lock()
@@ -416,80 +164,6 @@ func (s *site) state() string {
 	return fmt.Sprint(len(s.writes), state)
 }
 
-// mount writes the entries of a Secret into a new directory.
-func (s *site) mount(id string, entries ...string) string {
-	dir := s.t.TempDir()
-	for _, entry := range entries {
-		gittest.Write(s.t, dir, entry, s.secret(id, entry))
-	}
-	return dir
-}
-
-// startController runs the real controller with nothing but the Secrets of its cluster.
-func (s *site) startController(cluster string) {
-	s.stopController()
-	config, err := clientcmd.Load([]byte(s.secret(cluster+"/barrage/controller-kubeconfig", "kubeconfig")))
-	if err != nil || config.Clusters[cluster] == nil {
-		s.t.Errorf("the controller has no kubeconfig: %v", err)
-		return
-	}
-
-	// In its own cluster, it would use its pod's address and token.
-	admin, _ := clientcmd.LoadFromFile(s.kubeconfig) // the command has read it
-	config.Clusters[cluster] = admin.Clusters[cluster]
-	config.AuthInfos[cluster].TokenFile = ""
-	config.AuthInfos[cluster].Token = "pod-token"
-	config.CurrentContext = cluster
-	text, _ := clientcmd.Write(*config)
-	kubeconfig := gittest.Write(s.t, s.t.TempDir(), "kubeconfig", string(text))
-
-	args := []string{
-		"controller", "--cluster", cluster, "--repo", s.gitURL, "--branch", "rendered", "--source-branch", "main", "--every", "500ms", "--unchecked",
-		"--kubeconfig", kubeconfig, "--lease-kubeconfig", kubeconfig, "--lease-namespace", "barrage",
-		"--git-credentials", s.mount(cluster+"/barrage/controller-git", "username", "password"),
-	}
-	if s.secret(cluster+"/barrage/controller-signer", "signer") != "" {
-		args = append(args, "--sign", s.mount(cluster+"/barrage/controller-signer", "signer")+"/signer", "--signers", s.mount(cluster+"/barrage/controller-signers", "signer.pub"))
-	}
-
-	ctx, cancel := context.WithCancel(s.t.Context())
-	var process sync.WaitGroup
-	process.Go(func() {
-		if err := Command().Run(ctx, args, s.t.Output(), s.t.Output()); err != nil && ctx.Err() == nil {
-			s.t.Errorf("the controller has ended: %v", err)
-		}
-	})
-	s.controllerCancel = func() { cancel(); process.Wait() }
-}
-
-func (s *site) stopController() {
-	if s.controllerCancel != nil {
-		s.controllerCancel()
-	}
-	s.controllerCancel = nil
-	s.change(func() {
-		maps.DeleteFunc(s.objects, func(key string, _ fields) bool { return strings.Contains(key, "/leases/") })
-	})
-}
-
-// A kubelet is the output of bootstrap. It starts the controller, with the present Secrets, when the command waits for that.
-type kubelet struct {
-	bytes.Buffer
-	site    *site
-	home    string
-	started bool
-}
-
-func (k *kubelet) Write(line []byte) (int, error) {
-	waitsForController := bytes.HasPrefix(line, []byte("waiting: no controller")) || bytes.HasPrefix(line, []byte("waiting: the controller cannot")) ||
-		bytes.HasPrefix(line, []byte("waiting: the controller has not read"))
-	if waitsForController && !k.started {
-		k.started = true
-		k.site.startController(k.home)
-	}
-	return k.Buffer.Write(line)
-}
-
 // bootstrap runs the command. Unless more says otherwise, it tells the controller the clusters' true addresses.
 func (s *site) bootstrap(more ...string) (string, error) {
 	s.t.Helper()
@@ -499,13 +173,16 @@ func (s *site) bootstrap(more ...string) (string, error) {
 		s.t.Fatal(err)
 	}
 
-	out := &kubelet{site: s, home: cmp.Or(f.Controller.Cluster, "eu-1")}
+	ctx, interrupt := context.WithCancel(s.t.Context())
+	defer interrupt()
+
+	out := &kubelet{site: s, home: cmp.Or(f.Controller.Cluster, "eu-1"), interrupt: interrupt}
 	for _, c := range f.Clusters() {
 		if c.Name != out.home && !strings.Contains(strings.Join(more, " "), c.Name+"=") {
 			args = append(args, "--api-server", c.Name+"="+s.api+"/"+c.Name)
 		}
 	}
-	err = Command().Run(s.t.Context(), append(args, more...), io.MultiWriter(out, s.t.Output()), s.t.Output())
+	err = Command().Run(ctx, append(args, more...), io.MultiWriter(out, s.t.Output()), s.t.Output())
 	return out.String(), err
 }
 

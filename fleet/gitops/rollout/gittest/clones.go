@@ -6,8 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-git/go-billy/v5/osfs"
 	"github.com/go-git/go-git/v5/plumbing"
+	"github.com/go-git/go-git/v5/plumbing/cache"
 	"github.com/go-git/go-git/v5/plumbing/object"
+	"github.com/go-git/go-git/v5/storage/filesystem"
 	"github.com/go-git/go-git/v5/storage/memory"
 
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
@@ -21,6 +24,12 @@ func Clone(t *testing.T, url, sign string) *gitrepo.Clone {
 		t.Fatal(err)
 	}
 	return c
+}
+
+// Reader returns a clone that reads a bare repository in place, without running git. It cannot fetch or push,
+// and may miss what is pushed later.
+func Reader(bare string) *gitrepo.Clone {
+	return gitrepo.New(bare, filesystem.NewStorage(osfs.New(bare), cache.NewObjectLRUDefault()), nil)
 }
 
 // Memory is a remote that shares its objects with its clone, for tests with thousands of commits.
