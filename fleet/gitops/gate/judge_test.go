@@ -193,6 +193,13 @@ func TestHoldEnds(t *testing.T) {
 			grow(w)
 			w.eu.Failed = 10
 		}},
+		"but not while no region lets anybody in": {within: never, want: []string{"waits: ", "unchanged regions suffer too"}, change: func(w *world) {
+			w.eu.Replace(0)
+			for _, edges := range w.regions() {
+				edges.Refusals = edges.Arrivals
+				edges.Arrivals = 0
+			}
+		}},
 		"the harm comes and goes": {within: never - every, want: ended, change: func(w *world) {
 			grow(w)
 			for at := time.Duration(0); at < never; at += 9 * time.Minute {

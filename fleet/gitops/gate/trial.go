@@ -206,7 +206,9 @@ func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 		return Verdict{Known: true, Broken: broken, Figures: figures}
 	}
 
-	if t.held >= maxHold {
+	// While nobody gets in anywhere, a restart of the edges would only lock out the users who are still connected.
+	hasLockout := slices.ContainsFunc(harms, func(found harm) bool { return found.lockout })
+	if t.held >= maxHold && !hasLockout {
 		why := fmt.Sprintf("%s. After %.0f minutes the cause is still unclear, so the next attempt starts from a new baseline", excused, maxHold.Minutes())
 		return Verdict{Known: true, Broken: []string{why}, Unproven: true, Figures: figures}
 	}
@@ -214,7 +216,7 @@ func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 	t.from = r.now
 	t.secondLook = false
 	t.measured = false
-	t.excused = fmt.Sprintf("%s, so the rollout waits for up to %.0f minutes", excused, maxHold.Minutes())
+	t.excused = excused + ", so the rollout waits"
 	return t.wait(t.excused)
 }
 
@@ -248,6 +250,12 @@ func (t *trial) isShared(r *round, found harm) bool {
 		for _, h := range clusters {
 			before := t.baselineOf(h.Cluster)
 			harms, _ := r.findHarms(h, h.since(t.from), before)
+
+			// An old edge does not report a lockout.
+			if text, _ := (&audience{before: before}).checkArrivals(h.last(arrivalsLength), 1); text != "" {
+				harms = append(harms, harm{text: text, lockout: true})
+			}
+
 			hasUsers = hasUsers || h.users > 0 || before.Users > 0
 			isHarmed = isHarmed || slices.ContainsFunc(harms, isSameSort)
 		}

@@ -16,7 +16,7 @@ func (f *Fleet) CheckAddresses(ctx context.Context, rec *Record) error {
 	}
 
 	before, errBefore := f.Repo.Files(rec.Base)
-	after, errAfter := f.Repo.Files(f.Repo.Head())
+	after, errAfter := f.Repo.Files(rec.lastMove())
 	if err := cmp.Or(errBefore, errAfter); err != nil {
 		return err
 	}
