@@ -40,13 +40,16 @@ func testWaitsForCauseInsteadOfQueuedPart(t *testing.T, s *site) {
 }
 
 func testWaitsForControllersOwnView(t *testing.T, s *site) {
+	// This leader has reached every cluster, but under the addresses that it had before.
 	s.stopController()
+	s.addLeader("earlier-controller", `{"leader": "earlier-controller", "source": "1", "reachable": ["eu-1", "us-1", "ap-1"]}`)
+
 	s.interruptAt = "the controller cannot read us-1: the API server rejected the credentials"
 	_, err := s.bootstrap("--api-server", "us-1="+s.api+"/ap-1", "--yes", "--timeout", "5m")
 	wantError(t, err, "interrupted")
 
 	s.interruptAt = ""
-	wantText(t, s.mustBootstrap(), "give the controller access to us-1 at")
+	wantText(t, s.mustBootstrap(), "give the controller access to us-1 at", "and restart it")
 }
 
 func testPublicCertificate(t *testing.T, s *site) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
@@ -82,12 +81,7 @@ func testAdoptsFleetWithOneBranch(t *testing.T, s *site) {
 	gittest.Write(t, s.work, edges, "# an earlier release\n"+s.show("rendered", edges))
 	gittest.Git(t, s.work, append(signed, "commit", "--quiet", "--all", "-m", "another rendering")...)
 	gittest.Git(t, s.work, "push", "--quiet")
-	s.change(func() {
-		s.addPod("eu-1", "older-controller", "controller")
-		s.objects["eu-1/barrage/leases/controller"] = fields{
-			"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": fields{"holderIdentity": "older-controller", "renewTime": time.Now().Add(time.Hour).Format(time.RFC3339)},
-		}
-	})
+	s.addLeader("older-controller", "")
 	before := s.state()
 	wantText(t, s.mustBootstrap(), "no steps")
 	wantEqual(t, "state", s.state(), before)

@@ -31,7 +31,8 @@ func forgetCredentials(t *testing.T) {
 
 func TestBootstrapSetsUpFleetOnce(t *testing.T) {
 	need.Tier(t, need.Slow)
-	s := newSite(t, "  replicas: 1\n", "  replicas: 1\n  webhooks: private\n")
+	const patch = "patches: [{target: {kind: GitRepository}, patch: {spec: {timeout: 77s}}}]"
+	s := newSite(t, "  replicas: 1\n", "  replicas: 1\n  webhooks: private\n", "\nwaves:", "\n"+patch+"\nwaves:")
 	empty := s.state()
 
 	plan, err := s.bootstrap()
@@ -45,6 +46,9 @@ func TestBootstrapSetsUpFleetOnce(t *testing.T) {
 	wantEqual(t, "the CA in ap-1", s.secret("ap-1/barrage/ca", "ca.key"), contentOf(t, s.keys+"/pki/ca.key"))
 	wantEqual(t, "the merged file", s.show("main", "fleet/fleet.yaml")+"\n", contentOf(t, s.file))
 	wantText(t, s.secret("us-1/flux-system/registry", ".dockerconfigjson"), s.registry, "pull-token")
+	s.change(func() {
+		wantEqual(t, "the patched source", s.objects["ap-1/flux-system/gitrepositories/flux-system"]["spec"].(fields)["timeout"], any("77s"))
+	})
 	if _, err := pki.Load(s.keys+"/operator", nil); err != nil {
 		t.Errorf("the operator's certificate: %v", err)
 	}

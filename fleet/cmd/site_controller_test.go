@@ -6,9 +6,11 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 )
 
@@ -66,6 +68,20 @@ func (s *site) stopController() {
 	s.change(func() {
 		maps.DeleteFunc(s.objects, func(key string, _ fields) bool { return strings.Contains(key, "/leases/") })
 	})
+}
+
+// addLeader adds a controller's pod that holds the Lease, but runs no process. report is its JSON, or empty.
+func (s *site) addLeader(pod, report string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.addPod("eu-1", pod, "controller")
+	s.objects["eu-1/barrage/leases/controller"] = fields{
+		"apiVersion": "coordination.k8s.io/v1",
+		"kind":       "Lease",
+		"metadata":   fields{"annotations": fields{controller.ReportAnnotation: report}},
+		"spec":       fields{"holderIdentity": pod, "renewTime": time.Now().Add(time.Hour).Format(time.RFC3339)},
+	}
 }
 
 // A kubelet is the output of bootstrap. It starts the controller, with the present Secrets, when the command waits for that.

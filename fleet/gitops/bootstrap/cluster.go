@@ -36,6 +36,8 @@ var (
 	namespaces   = corev1.SchemeGroupVersion.WithResource("namespaces")
 	pods         = corev1.SchemeGroupVersion.WithResource("pods")
 	repositories = schema.GroupVersionResource{Group: "source.toolkit.fluxcd.io", Version: "v1", Resource: "gitrepositories"}
+
+	controllerPods = metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=controller"}
 )
 
 // A cluster is one Kubernetes cluster, as the user reaches it.
@@ -225,11 +227,28 @@ func (c *cluster) refetch(ctx context.Context) {
 // remountController makes the kubelet update the controller's Secrets at once, instead of within two minutes.
 func (c *cluster) remountController(ctx context.Context) {
 	resource := c.client.Resource(pods).Namespace(c.namespace)
-	running, err := resource.List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=controller"})
+	running, err := resource.List(ctx, controllerPods)
 	if err != nil {
 		return // this only saves time
 	}
 	for _, pod := range running.Items {
 		annotateWithTime(ctx, resource, pod.GetName(), "barrage.im/secrets-changed")
 	}
+}
+
+// restartController deletes the controller's pods, and returns their names. Their successors continue from Git.
+func (c *cluster) restartController(ctx context.Context) (deleted []string, err error) {
+	resource := c.client.Resource(pods).Namespace(c.namespace)
+	running, err := resource.List(ctx, controllerPods)
+	if err != nil {
+		return nil, fmt.Errorf("%s: list the controller's pods: %w", c.Name, err)
+	}
+
+	for _, pod := range running.Items {
+		if err := resource.Delete(ctx, pod.GetName(), metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+			return nil, fmt.Errorf("%s: restart the controller: %w", c.Name, err)
+		}
+		deleted = append(deleted, pod.GetName())
+	}
+	return deleted, nil
 }

@@ -16,8 +16,10 @@ type grant struct {
 	home            *cluster
 	config          *access.Kubeconfig
 	missingClusters clusters // those whose token or address the controller lacks
+	changesAddress  bool     // of a cluster whose token the controller has
 }
 
+// newGrant compares the controller's kubeconfig with the clusters. It returns an error if a pod could not use an address.
 func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *grant, err error) {
 	g = &grant{servers: o.APIServers, home: all.named(f.Controller.Cluster)}
 	if g.config, err = access.Load(ctx, g.home.retrying.Config(), f.Namespace, g.home.Context); err != nil {
@@ -41,6 +43,7 @@ func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *g
 			return nil, fmt.Errorf("the controller cannot reach %s as you do, because %s; give the address for pods with --api-server %[1]s=https://HOST:PORT", c.Name, why)
 		}
 		g.missingClusters = append(g.missingClusters, c)
+		g.changesAddress = g.changesAddress || server != ""
 	}
 	return g, nil
 }
@@ -54,10 +57,16 @@ func (g *grant) plan(p *Plan) {
 	for _, c := range g.missingClusters {
 		targets = append(targets, c.Name+" at "+cmp.Or(g.servers[c.Name], c.observed.Config().Host))
 	}
-	p.stepf(func(ctx context.Context) error { return g.apply(ctx, p.wait) }, "%s: give the controller access to %s", g.home.Name, cmp.Or(joinNames(targets), "its cluster"))
+
+	text := "give the controller access to " + cmp.Or(joinNames(targets), "its cluster")
+	if g.changesAddress {
+		text += ", and restart it"
+	}
+	p.stepf(func(ctx context.Context) error { return g.apply(ctx, p.wait) }, "%s: %s", g.home.Name, text)
 }
 
-func (g *grant) apply(ctx context.Context, w *waiter) error {
+// apply writes the controller's kubeconfig.
+func (g *grant) apply(ctx context.Context, w *waiter) (err error) {
 	for _, c := range g.missingClusters {
 		// Flux creates the account and its roles, so a failure may pass.
 		err := w.until(ctx, func(ctx context.Context) (string, error) {
@@ -84,6 +93,12 @@ func (g *grant) apply(ctx context.Context, w *waiter) error {
 	if err := g.config.Save(ctx); err != nil {
 		return fmt.Errorf("%s: %w", g.home.Name, err)
 	}
-	g.home.remountController(ctx)
-	return nil
+	if !g.changesAddress {
+		g.home.remountController(ctx)
+		return nil
+	}
+
+	// A running controller may report a cluster that it has reached under the old address. A new pod knows only the new one.
+	w.stalePods, err = g.home.restartController(ctx)
+	return err
 }

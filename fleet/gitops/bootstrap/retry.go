@@ -22,7 +22,7 @@ const firstResponseTimeout = 3 * observe.Timeout
 var errSlow = errors.New("the API server does not respond in time")
 
 // A retrier repeats the requests to one API server that time out. Repeating them is safe, because
-// bootstrap only reads objects, applies them, or updates a certain version of them.
+// bootstrap only reads objects, applies or deletes them, or updates a certain version of them.
 type retrier struct {
 	Options
 	cluster      string

@@ -24,6 +24,7 @@ type waiter struct {
 	clusters       clusters
 	announcesNames bool            // names may still be missing in DNS
 	printedLines   map[string]bool // the lines about names that have been printed
+	stalePods      []string        // controllers whose reports are about other addresses
 }
 
 // until calls check until it waits for nothing, fails, or takes too long.
@@ -60,10 +61,15 @@ func (w *waiter) untilReady(ctx context.Context) error {
 	})
 }
 
+// controllerUnready says what the controller cannot reach; empty: it reaches Git and every cluster.
 func (w *waiter) controllerUnready(ctx context.Context) (string, error) {
 	report, err := controller.ReadReport(ctx, w.fleet, w.Kubeconfig)
 	if err != nil {
 		return "the controller's state: " + err.Error(), nil //nolint:nilerr // the API server may respond again
+	}
+
+	if slices.Contains(w.stalePods, report.Leader) {
+		return "the controller has not read its new addresses", nil
 	}
 
 	// A controller of an earlier release leads, but writes no report.
@@ -125,6 +131,7 @@ func (w *waiter) announce(ctx context.Context) {
 // A dnsName is a host from the fleet file, and the Service that it should lead to.
 type dnsName struct{ host, service string }
 
+// names returns the DNS names that should lead to a cluster.
 func (w *waiter) names(c *cluster) (all []dnsName) {
 	for _, n := range w.fleet.Nodes() {
 		if n.Cluster == c.Name && n.Balanced {
