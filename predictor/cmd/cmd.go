@@ -27,7 +27,7 @@ load. With --prometheus and --query, the series comes from Prometheus instead.`
 			{
 				Name: "backtest", Args: "[FILE...]", Summary: "Test how accurate the forecasts of a past load would have been", About: sources,
 				Examples: "barrage predictor backtest load.csv --plot backtest.svg",
-				Action:   cli.Do(func() backtestOptions { return backtestOptions{Source: defaultSource(), Horizon: 15} }, backtestTool),
+				Action:   cli.Do(func() backtestOptions { return backtestOptions{Source: defaultSource(), Horizon: 15} }, interruptible(backtestTool)),
 			},
 			{
 				Name: "simulate", Args: "[FILE...]", Summary: "Test what autoscaling would have cost for a past load",
@@ -36,13 +36,13 @@ load. With --prometheus and --query, the series comes from Prometheus instead.`
 Without a series, it replays a generated nightly show with a plain HPA, with EMD-ARIMA alone and
 with the default ensemble, and draws the result into ` + showPlot + ` or the file of --plot.`,
 				Examples: "barrage predictor simulate\nbarrage predictor simulate load.csv --startup 90s --plot simulate.svg",
-				Action:   cli.Do(defaultSimulate, simulateTool),
+				Action:   cli.Do(defaultSimulate, interruptible(simulateTool)),
 			},
 			{
 				Name: "serve-lines", Group: research, Summary: "Serve forecasts and replica counts as JSON Lines", OnlyJSON: true,
 				About:    "It reads standard input. docs/reference/predictor.md describes the lines.",
 				Examples: "barrage predictor serve-lines < requests.jsonl",
-				Action:   cli.Do(nil, linesTool),
+				Action:   cli.Do(nil, interruptible(linesTool)),
 			},
 		},
 	}
