@@ -61,6 +61,28 @@ func TestSanctionForAllRoomsOfPattern(t *testing.T) {
 	eventually(t, "eve may publish again", func() bool { return code(here) == protocol.OK })
 }
 
+func TestUseOfSanctionsForPatternsIsExported(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.awaitLevel(rpc.Level)
+	n := c.nodes[0]
+
+	c.operate(n, &rpc.Moderate{Room: "live*", Action: "ban", User: "eve"})
+
+	eventually(t, "the ban to count", func() bool {
+		families, err := n.registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range families {
+			if f.GetName() == "barrage_core_pattern_sanctions_used_ratio" {
+				return f.GetMetric()[0].GetGauge().GetValue() == 1.0/rpc.MaxPatternSanctions
+			}
+		}
+		return false
+	})
+}
+
 // A core node of the first release would stop at the command.
 func TestSanctionForPatternNeedsLevel(t *testing.T) {
 	t.Parallel()

@@ -170,6 +170,9 @@ func openListeners(ctx context.Context, cfg Config, opts Options, m *overload.Ma
 		if l.cert, err = pki.OpenServing(cfg.Listen.Cert, cfg.Listen.Key, log); err != nil {
 			return nil, fmt.Errorf("certificate for clients: %w", err)
 		}
+		if err := opts.Registry.Register(l.cert.Collector()); err != nil {
+			return nil, fmt.Errorf("register metrics: %w", err)
+		}
 	}
 	for _, p := range cfg.Listen.ports() {
 		if err := l.listen(ctx, p); err != nil {

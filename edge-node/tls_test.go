@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -69,6 +71,22 @@ func TestClientsComeInOverTLS(t *testing.T) {
 		if f := c.call(publish("lobby", "k"+url[:5], "over TLS")); f.GetPublished() == nil {
 			t.Errorf("%s: %v", url, f)
 		}
+	}
+}
+
+func TestExpiryOfThePublicCertificateIsExported(t *testing.T) {
+	cert, key, _ := writeCertificate(t, t.TempDir(), 1)
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	registry := prometheus.NewRegistry()
+	startEdgeWithOptions(t, startCore(t), Options{Registry: registry}, func(c *Config) { c.Listen = Listen{TCPS: "127.0.0.1:0", Cert: cert, Key: key} })
+
+	got := metric(t, registry, "barrage_public_certificate_expires_timestamp_seconds").GetGauge().GetValue()
+	if want := pair.Leaf.NotAfter.Unix(); int64(got) != want {
+		t.Errorf("got %.0f, want %d", got, want)
 	}
 }
 

@@ -135,6 +135,9 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	}()
 
 	status.Registry().MustRegister(secure.Collector())
+	if s.cert != nil {
+		status.Registry().MustRegister(s.cert.Collector())
+	}
 	s.nodes.Aliases = cfg.CoreAliases
 	s.watcher = cluster.NewWatcher(s.nodes, func(err error) { status.SetReady("core", err) }, log, status.Registry())
 	s.problems = problemReporter{watch.New(status.Registry()), cfg.Name, cfg.Region, log}

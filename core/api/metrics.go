@@ -13,6 +13,7 @@ type metrics struct {
 	reactCommands prometheus.Counter
 	lastBackup    *prometheus.GaugeVec
 	backupMaxAge  *prometheus.GaugeVec
+	sanctionsUsed prometheus.Gauge
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -38,6 +39,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barrage_core_backup_max_age_seconds",
 			Help: "How old the last good backup may be. It is missing unless it is configured.",
 		}, []string{"content"}),
+		sanctionsUsed: with.NewGauge(prometheus.GaugeOpts{
+			Name: "barrage_core_pattern_sanctions_used_ratio",
+			Help: "The used share of the fullest limit on the number of mutes and bans for patterns of rooms.",
+		}),
 	}
 
 	// An alert on an increase misses the first event of a series that does not start at 0.

@@ -36,6 +36,7 @@ import (
 	"github.com/barrage-im/barrage/core/tracing"
 	"github.com/barrage-im/barrage/core/tracks"
 	"github.com/barrage-im/barrage/protocol/cluster/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/cluster/share"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
@@ -236,6 +237,7 @@ func (s *Server) runTasks(ctx context.Context, shard *replica.Shard) {
 		if shard.ID() == shards.ControlID {
 			s.health.Check(ctx)
 			s.reportBackups()
+			s.metrics.sanctionsUsed.Set(problem.SanctionsUsed(s.shards.State(), time.Now()))
 			s.node.ReportLeaders(s.health.Leaders())
 			s.feeds.Sweep(time.Now())
 		} else {

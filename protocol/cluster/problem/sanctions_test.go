@@ -33,6 +33,9 @@ func TestSanctionsNearlyFull(t *testing.T) {
 			if got != want {
 				t.Errorf("%d bans, %s: listed is %t, want %t", count, name, got, want)
 			}
+			if used := SanctionsUsed(st.State, now); (used >= 0.8) != want {
+				t.Errorf("%d bans, %s: the used share is %v, but listed is %t", count, name, used, want)
+			}
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // servingEvery is the shortest time between two checks of the files by handshakes.
@@ -45,6 +47,13 @@ func (c *ServingCertificate) Config(alpn ...string) *tls.Config {
 		NextProtos:     alpn,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.at(time.Now()), nil },
 	}
+}
+
+// Collector exports when the certificate expires. c must not be nil.
+func (c *ServingCertificate) Collector() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barrage_public_certificate_expires_timestamp_seconds", Help: "When the certificate for clients expires, in Unix time.",
+	}, func() float64 { return float64(c.at(time.Now()).Leaf.NotAfter.Unix()) })
 }
 
 // Reload reads the files now, even if they seem unchanged.
