@@ -2,7 +2,7 @@ package tracks
 
 import (
 	"cmp"
-	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -82,16 +82,22 @@ func (s *Server) sendDPlayer(w http.ResponseWriter, r *http.Request) *protocol.E
 		return err
 	}
 
-	post := rooms.Post{Room: string(c.ID), Key: []byte(rand.Text()), NewKey: true, Text: []byte(c.Text), Danmaku: danmaku}
+	post := rooms.Post{Room: string(c.ID), Key: dplayerKey(c.Text, danmaku), Text: []byte(c.Text), Danmaku: danmaku}
 	outcome := s.o.Rooms.Post(r.Context(), claims, []rooms.Post{post})[0]
 	switch {
 	case outcome.Err == nil:
 		rest.WriteJSON(w, http.StatusOK, map[string]any{"code": 0, "data": map[string]uint64{"seq": outcome.Seq}})
 	case outcome.Err.Code == protocol.Timeout:
-		// The usual message asks for a retry with the same message key, but here every request gets a new key.
+		// The usual message asks for a retry with the same message key, which a viewer cannot choose here.
 		return protocol.Errorf(protocol.Timeout, "the server did not answer in time; reload to see whether the comment was stored")
 	}
 	return outcome.Err
+}
+
+// dplayerKey derives a message key from a comment, because DPlayer sends none. So a repeated request is stored once.
+func dplayerKey(text string, d *wire.Danmaku) []byte {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%d %s %s %s", d.GetAtMs(), d.GetMode(), d.GetColor(), text))
+	return fmt.Appendf(nil, "dplayer-%x", hash[:16])
 }
 
 func readDPlayerComment(w http.ResponseWriter, r *http.Request) (c dplayerComment, _ *protocol.Error) {

@@ -339,7 +339,9 @@ func testDPlayerSends(v videoSite) {
 		v.must(err)
 		return string(body)
 	}
-	v.want(v.sendDPlayer(comment(), "Origin", sitePage), 200, `{"code":0,"data":{"seq":1}}`)
+	for range 2 { // a repeated request stores nothing
+		v.want(v.sendDPlayer(comment(), "Origin", sitePage), 200, `{"code":0,"data":{"seq":1}}`)
+	}
 	for body, message := range map[string]string{
 		comment("token", nil): "needs a token", comment("token", "x"): "token_invalid", comment("token", v.token("eve", "other")): "forbidden",
 		comment("id", 17): "not a track", comment("id", nil): "danmaku.id", comment("time", nil): "time must be", comment("time", -1): "time must be",
@@ -351,11 +353,15 @@ func testDPlayerSends(v videoSite) {
 	}
 	v.want(v.sendDPlayer(comment(), "Origin", "https://other.example.com"), 200, `"code":1`, "listen.origins")
 	v.backEnd("/rooms/film:sent/moderation", `{"action":"mute","user":"bob"}`)
-	v.want(v.sendDPlayer(comment()), 200, `"code":1`, "muted")
+	v.want(v.sendDPlayer(comment("time", 13)), 200, `"code":1`, "muted")
 	v.want(v.get("film:sent/comments"), 200, `"comments":[{"seq":1,"at_ms":12346,"text":"hello","author":"64b6409c","mode":"bottom","color":"#0000ff"}]`)
 
 	v.want(v.sendDPlayer(comment("id", "slow")), 200, `"code":0`)
-	await.True(v, "the user's rate applies", func() bool { return strings.Contains(v.sendDPlayer(comment("id", "slow")).body, "rate_limited") })
+	position := 20
+	await.True(v, "the user's rate applies", func() bool {
+		position++
+		return strings.Contains(v.sendDPlayer(comment("id", "slow", "time", position)).body, "rate_limited")
+	})
 	v.want(v.do(http.MethodPost, "http://"+v.f.sites[0].http+"/v1/tracks/dplayer/v3/", comment("token", "anonymous:Ann")), 200, `"code":0`)
 }
 
