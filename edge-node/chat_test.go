@@ -50,6 +50,9 @@ func TestReplyPassesHookAndReviewQueue(t *testing.T) {
 	}
 
 	_, data := item(t, core, "mod:lobby", 0)
+	if got := data["reply_to"]; got != 1.0 {
+		t.Errorf("the moderation feed has reply_to %v, want 1", got)
+	}
 	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Approve, Rank: uint32(rpc.Rank_MODERATOR), Item: uint64(data["item"].(float64))})
 
 	if got := core.Messages("lobby")[1]; got.GetReplyTo() != 1 {

@@ -38,6 +38,7 @@ type moderationItem struct {
 	Room       string   `json:"room"`
 	Key        string   `json:"key"`
 	Kind       string   `json:"kind,omitempty"`
+	ReplyTo    uint64   `json:"reply_to,omitempty"` // a seq of the room, and not of its feed
 	Action     string   `json:"action"`
 	Severity   uint8    `json:"severity,omitempty"`
 	Categories []string `json:"categories,omitempty"`
@@ -94,7 +95,7 @@ func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict, revi
 	details := &moderationItem{
 		Room: room, Key: string(m.Key), Kind: string(m.Kind), Action: finding.Action.String(), Severity: finding.Severity,
 		Categories: finding.Categories, Set: finding.Set, Rules: finding.Rules, Reason: v.reason, Data: m.Data,
-		Rule: v.rule(), Match: finding.Match, Item: reviewID,
+		Rule: v.rule(), Match: finding.Match, Item: reviewID, ReplyTo: m.ReplyTo,
 	}
 	text, data := details.fit(string(m.Text), f.size(room))
 

@@ -65,6 +65,7 @@ type Event struct {
 	Shadow  bool              `json:"shadow,omitempty" doc:"message.approved: the filter has also shadowed it, so only its author and moderators see it"`
 	Rule    string            `json:"rule,omitempty" doc:"message.held: the spam rule, the set of word lists, words for the room's own, or hook"`
 	Match   string            `json:"match,omitempty" doc:"message.held: the part of the text that matched"`
+	ReplyTo uint64            `json:"reply_to,omitempty" doc:"message.held: seq of the room's message that it answers"`
 	Fields  []string          `json:"fields,omitempty" doc:"room.configured: the settings that have changed"`
 	Version uint64            `json:"version,omitempty" doc:"room.configured: of the settings"`
 }
@@ -129,11 +130,13 @@ func (e *Event) describeHold(encoded []byte) {
 	var data struct {
 		Item             uint64
 		Rule, Set, Match string
+		ReplyTo          uint64 `json:"reply_to"`
 	}
 	if proto.Unmarshal(encoded, &m) == nil && json.Unmarshal(m.GetData(), &data) == nil && data.Item != 0 {
 		e.Item = data.Item
 		e.Rule = cmp.Or(data.Rule, data.Set)
 		e.Match = data.Match
+		e.ReplyTo = data.ReplyTo
 	}
 }
 

@@ -64,12 +64,12 @@ func checkAllFieldsExcept(t *testing.T, leftOut protoreflect.Name) {
 
 func TestEventsOfSettingsAndOfTheReviewQueue(t *testing.T) {
 	profile, _ := proto.Marshal(&wire.Profile{Badges: []string{"vip"}})
-	held := recordOf(t, (&wire.Message{Seq: 1, Data: []byte(`{"item":7,"rule":"links","match":"x.example"}`)}).ProtoReflect())
+	held := recordOf(t, (&wire.Message{Seq: 1, Data: []byte(`{"item":7,"rule":"links","match":"x.example","reply_to":3}`)}).ProtoReflect())
 	for want, e := range map[string]*rpc.RoomEvent{
-		`{"members":1,"profile":{"badges":["vip"]}}`:    {Type: rpc.EventMemberJoined, Members: 1, Profile: profile},
-		`{"item":7,"match":"x.example","rule":"links"}`: {Type: rpc.EventMessageHeld, Message: held},
-		`{"by":"mia","item":7,"source":"report"}`:       {Type: rpc.EventMessageDenied, Item: 7, Action: "report", Actor: "mia"},
-		`{"fields":["raid"],"version":3}`:               {Type: rpc.EventRoomConfigured, Fields: []string{"raid"}, Version: 3},
+		`{"members":1,"profile":{"badges":["vip"]}}`:                 {Type: rpc.EventMemberJoined, Members: 1, Profile: profile},
+		`{"item":7,"match":"x.example","reply_to":3,"rule":"links"}`: {Type: rpc.EventMessageHeld, Message: held},
+		`{"by":"mia","item":7,"source":"report"}`:                    {Type: rpc.EventMessageDenied, Item: 7, Action: "report", Actor: "mia"},
+		`{"fields":["raid"],"version":3}`:                            {Type: rpc.EventRoomConfigured, Fields: []string{"raid"}, Version: 3},
 	} {
 		got := members(t, eventOf(e))
 		for _, name := range []string{"id", "type", "time", "message"} {
