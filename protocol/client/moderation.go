@@ -52,7 +52,8 @@ func toSanction(m *wire.Sanction) Sanction {
 }
 
 // Moderate performs a moderation action in a room, joined or not. If the connection
-// breaks, it is repeated on the next one, which is harmless.
+// breaks, it is repeated on the next one, which is harmless. Only a clear is not repeated: it
+// fails with protocol.Timeout, and may have been carried out.
 func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moderated, error) {
 	fail := func(err error) (Moderated, error) {
 		return Moderated{}, fmt.Errorf("%s in %s: %w", m.Action, room, err)

@@ -339,6 +339,36 @@ func TestRepliesHistoryOfAUserAndClearing(t *testing.T) {
 	})
 }
 
+func TestClearIsNotRepeatedAfterALostReply(t *testing.T) {
+	both(t, func(t *testing.T, s *clienttest.Server) {
+		s.Append("lobby", &wire.Message{Sender: "eve", Text: "spam"})
+		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
+			if f.GetModerated().GetSeq() == 2 {
+				return nil
+			}
+			return f
+		}
+		room, _ := join(t, dial(t, s, as("mia")), "lobby", client.JoinOptions{})
+
+		result := make(chan error, 1)
+		go func() {
+			_, err := room.Clear(t.Context(), "raid")
+			result <- err
+		}()
+		synctest.Wait()
+		s.Append("lobby", &wire.Message{Sender: "ann", Text: "written since"})
+		s.Break()
+
+		if err := <-result; !errors.Is(err, &protocol.Error{Code: protocol.Timeout}) {
+			t.Errorf("got %v, want an unknown outcome", err)
+		}
+		time.Sleep(time.Minute)
+		if log := s.Log("lobby"); log[len(log)-1].GetText() != "written since" {
+			t.Errorf("got the log %v, want it to end with the later message", log)
+		}
+	})
+}
+
 func TestForwardedReplyIsAnOrdinaryMessage(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		s.Append("lobby", &wire.Message{Sender: "eve", Text: "well?"})

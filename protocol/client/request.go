@@ -41,6 +41,7 @@ func (cl *call) finish(reply *wire.ServerFrame, err error) {
 // call sends a command and waits for its reply.
 func (c *Client) call(ctx context.Context, f *wire.ClientFrame) (*wire.ServerFrame, error) {
 	cl := &call{frame: f, ended: ctx.Done(), done: make(chan struct{})}
+	cl.single = f.GetModerate().GetAction() == protocol.Clear // a repeat would remove what was written in between
 
 	c.mu.Lock()
 	cl.reconnects = c.reconnects
@@ -65,6 +66,9 @@ func (c *Client) sendCallLocked(conn *connection, cl *call) {
 		return
 	}
 	c.sendLocked(conn, cl.frame, response{call: cl})
+	if cl.single {
+		delete(c.calls, cl)
+	}
 }
 
 func (c *Client) awaitReply(ctx context.Context, cl *call) (*wire.ServerFrame, error) {

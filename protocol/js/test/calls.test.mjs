@@ -223,6 +223,21 @@ test("clearing empties the list, and causes no read of history", async (t) => {
   assert.deepEqual(commands(server, "history"), []);
 });
 
+test("a clear whose reply is lost is not sent again, so later messages stay", async (t) => {
+  const { server, client, pass } = setup(t);
+  server.room("lobby").role("ada", "moderator");
+  server.room("lobby").publish("spam", "eve");
+  const room = client().room("lobby");
+  await room.join();
+
+  server.lose("moderate");
+  const result = room.moderate({ action: "clear" }).catch((error) => error);
+  await pass(60_000);
+
+  assert.equal(commands(server, "moderate").length, 1);
+  assert.equal((await result).outcome, "unknown");
+});
+
 test("a moderator pages through one user's messages", async (t) => {
   const { server, client } = setup(t);
   server.room("lobby").role("ada", "moderator");

@@ -2,6 +2,7 @@
 import type { Calls } from "../calls.js";
 import { checkCallOptions, checkCount, checkModeration, checkSeq, checkSettingsChange, checkString } from "../check.js";
 import { deadlineOf } from "../deadline.js";
+import { temporary } from "../errors.js";
 import { itemOf } from "../review.js";
 import type { Room, UserSanction } from "../types.js";
 import { encodeChange, settingsOf } from "./settings.js";
@@ -16,7 +17,12 @@ export function moderationCalls(calls: Calls, room: string): ModerationCalls {
 
       const { for: duration, keepLonger, ...action } = moderation as { action: string; for?: number; keepLonger?: boolean };
       if (keepLonger) action.action += "_at_least";
-      const reply = await calls.add({ moderate: { ...action, room, duration_ms: duration } }, deadlineOf(options));
+
+      // A repeated clear would also remove what was written in between.
+      const once = action.action === "clear";
+      const reply = await calls.add({ moderate: { ...action, room, duration_ms: duration } }, deadlineOf(options), { once });
+      if (once && !reply.moderated) throw temporary("timeout", "The connection broke before the reply", { outcome: "unknown" });
+
       const { item, ...result } = reply.moderated ?? {};
       return { ...result, ...(item && { item: itemOf(item) }) };
     },
