@@ -93,6 +93,11 @@ func TestAdmissionByBackEnd(t *testing.T) {
 			t.Errorf("%s: %v", room, f)
 		}
 	}
+	for room, want := range map[string]string{"vip": "admission", "backstage": ""} { // only a given reason is meant for users
+		if got := ann.call(joining(room)).GetError().GetRule(); got != want {
+			t.Errorf("%s: got the rule %q, want %q", room, got, want)
+		}
+	}
 	close(release)
 	if f := ann.reply(slow); f.GetJoined() == nil {
 		t.Errorf("slow: %v", f)

@@ -124,6 +124,19 @@ func (c *Check) Join(ctx context.Context, policy string, q Query, then func(*pro
 	c.request(ctx, policy, q, then)
 }
 
+// defaultReason stands in if the back end gives no reason for a refusal.
+const defaultReason = "the application has denied access"
+
+// denial returns the error for a refusal by the back end. Its rule tells a client that the site wrote the message for
+// its users. The messages of other errors are for developers.
+func denial(reason string) *protocol.Error {
+	err := &protocol.Error{Code: protocol.Forbidden, Message: reason}
+	if reason != defaultReason {
+		err.Rule = "admission"
+	}
+	return err
+}
+
 // decideWithoutBackend returns the decision if the policy requires no check, or if no back end is configured.
 func (c *Check) decideWithoutBackend(policy string) (refusal *protocol.Error, known bool) {
 	switch {
@@ -162,9 +175,9 @@ func (c *Check) request(ctx context.Context, policy string, about Query, then fu
 			c.decisions.remember(about, "", time.Now().Add(refusedFor))
 			then(nil)
 		case responded:
-			reason := rules.TruncateText(cmp.Or(response.Reason, "the application has denied access"), maxReason)
+			reason := rules.TruncateText(cmp.Or(response.Reason, defaultReason), maxReason)
 			c.decisions.remember(about, reason, time.Now().Add(refusedFor))
-			then(&protocol.Error{Code: protocol.Forbidden, Message: reason})
+			then(denial(reason))
 		default:
 			then(&protocol.Error{
 				Code: protocol.Unavailable, Message: "the admission service gave no valid answer in time; try again",

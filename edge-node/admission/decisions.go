@@ -134,7 +134,7 @@ func (d *decisions) find(q Query, now time.Time) (refusal *protocol.Error, known
 	case !now.Before(cached.until), cached.claimsHash != q.claimsHash():
 		return nil, false
 	case cached.reason != "":
-		return &protocol.Error{Code: protocol.Forbidden, Message: cached.reason}, true
+		return denial(cached.reason), true
 	}
 	return nil, true
 }

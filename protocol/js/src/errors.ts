@@ -93,7 +93,10 @@ export class BarrageError extends Error {
   declare readonly first?: number;
   /** For `muted` and `banned`: the end and the reason. Edges of release 0.2.0 and earlier do not send it. */
   declare readonly sanction?: Sanction;
-  /** For `blocked` and `held`: the spam rule that the message broke, or `words` for the room's own words. */
+  /**
+   * For `blocked` and `held`: the spam rule that the message broke, or `words` for the room's own words. For `forbidden`:
+   * `admission` if the error's message is the reason that your admission service gave.
+   */
   declare readonly rule?: string;
   /** For `decided`: the item of the review queue, with the decision that was made first. */
   declare readonly item?: ReviewItem;

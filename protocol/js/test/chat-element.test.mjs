@@ -178,6 +178,23 @@ test("a refused message returns to the input, in front of what was typed since",
   await until(() => parts(chat, "message").length === 0);
 });
 
+test("a refused message waits for the end of a composition", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+
+  server.refuse("publish", "blocked");
+  type(chat, "first");
+  pressEnter(chat);
+  inputOf(chat).dispatchEvent(new page.Event("compositionstart"));
+  type(chat, "nihao");
+  await until(() => textOf(chat, "notice").includes("blocked"));
+  assert.equal(inputOf(chat).value, "nihao");
+
+  type(chat, "你好");
+  inputOf(chat).dispatchEvent(new page.Event("compositionend"));
+  assert.equal(inputOf(chat).value, "first 你好");
+});
+
 test("a reply quotes a message that has left the list, without a request, until it is deleted", async (t) => {
   const server = serve(t);
   const chat = await mount();

@@ -35,6 +35,12 @@ test("every state has its sentence", () => {
     [failed("closed", "token_refused"), { phase: "lost" }, english.signedOut, "signIn"],
     [failed("closed", "unauthenticated"), { phase: "lost" }, english.tokenRejected, "tryAgain"],
     [{}, failed("lost", "forbidden"), english.noAccess],
+    [{}, { phase: "lost", error: { code: "forbidden", message: "no grant" } }, english.noAccess],
+    [
+      {},
+      { phase: "lost", error: { code: "forbidden", rule: "admission", message: "buy a ticket" } },
+      `${english.noAccess} Reason: ${isolate("buy a ticket")}`,
+    ],
     [{ name: "ada" }, { ...silenced, can: {} }, english.signedOut, "signIn"],
     [{}, { ...silenced, can: {} }, english.readOnly],
     [{}, silenced, english.readOnly],

@@ -2,7 +2,7 @@
 import type { BarrageError } from "../index.js";
 import type { Context } from "./context.js";
 import { create, iconButton, setText } from "./dom.js";
-import type { Draft } from "./draft.js";
+import type { Draft, Unsent } from "./draft.js";
 import { quoteSentence } from "./line.js";
 import type { Notice } from "./notice.js";
 import type { Quotes } from "./quotes.js";
@@ -36,6 +36,8 @@ export class Composer {
   /** The slow mode that `readyAt` was computed for. */
   private slowMode = 0;
   private timer?: ReturnType<typeof setTimeout>;
+  /** Set while an input method is composing. Refused messages wait here, because a change of the input would end the composition. */
+  private refusedWhileComposing?: Unsent[];
 
   constructor(
     private readonly context: Context,
@@ -57,6 +59,14 @@ export class Composer {
       this.suggestions.update();
       if (!this.input.value) options.notice.clear(); // the viewer has given up a refused message
     };
+
+    this.input.addEventListener("compositionstart", () => {
+      this.refusedWhileComposing ??= [];
+    });
+    this.input.addEventListener("compositionend", () => {
+      this.edited(); // some browsers send the last input event after this one
+      this.endComposition();
+    });
 
     this.emoteButton = iconButton("emote", strings.emotes, options.pickEmote);
     this.sendButton = iconButton("send", strings.send, () => {
@@ -130,6 +140,18 @@ export class Composer {
   close(): void {
     clearTimeout(this.timer);
     this.options.draft.onReturn = undefined;
+    this.endComposition();
+  }
+
+  private takeBack(refused: Unsent): void {
+    if (this.refusedWhileComposing) this.refusedWhileComposing.push(refused);
+    else this.options.draft.takeBack(refused);
+  }
+
+  private endComposition(): void {
+    const waiting = this.refusedWhileComposing ?? [];
+    this.refusedWhileComposing = undefined;
+    for (const refused of waiting) this.takeBack(refused);
   }
 
   private maySend(): boolean {
@@ -164,7 +186,7 @@ export class Composer {
       // The text moves from the list back into the input. In a busy room, its line would be gone within seconds.
       const line = room.messages.find((entry) => entry.key === error.key && entry.status === "failed");
       if (line) room.discard(line);
-      draft.takeBack({ text, replyTo, key: error.outcome === "unknown" ? error.key : undefined });
+      this.takeBack({ text, replyTo, key: error.outcome === "unknown" ? error.key : undefined });
 
       notice.complain(refusalSentence(strings, error));
       this.countDown(error.retryAfter ?? 0);
@@ -172,6 +194,7 @@ export class Composer {
 
     this.input.value = "";
     draft.set({ text: "" });
+    this.endComposition(); // clearing the input ends it, but not always with an event
     this.suggestions.hide();
     notice.clear();
     this.countDown(slowModeOf(room.state));

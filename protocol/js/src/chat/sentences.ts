@@ -23,7 +23,11 @@ export function statusOf(language: Language, connection: ConnectionState, room: 
   if (sanction?.action === "ban") return { sentence: sanctionSentence(language, sanction, now), stopped: true };
   if (room.phase === "lost") {
     if (room.error?.code !== "forbidden") return { sentence: strings.unavailable, stopped: true };
-    return { sentence: strings.noAccess, remedy: isNameless(connection) ? "signIn" : undefined, stopped: true };
+
+    // The site's admission service writes for viewers. Other messages are for developers.
+    const reason = room.error.rule === "admission" ? room.error.message : "";
+    const remedy = isNameless(connection) ? "signIn" : undefined;
+    return { sentence: withReason(strings, strings.noAccess, reason), remedy, stopped: true };
   }
   if (room.phase !== "joined") return { sentence: connectingSentence(strings, connection, room) };
 

@@ -7,9 +7,30 @@ import { isShown } from "./line.js";
 
 export type PlayingDate = () => Date | null | undefined;
 
+/** The viewer's choice is kept in localStorage, and applies to all rooms of the site. */
+const storageKey = "barrage-chat danmaku";
+
+function loadChoice(): boolean {
+  try {
+    const stored = localStorage.getItem(storageKey);
+    if (stored) return stored === "on";
+  } catch {
+    // Storage is blocked.
+  }
+  return !matchMedia("(prefers-reduced-motion: reduce)").matches;
+}
+
+function saveChoice(isFlying: boolean): void {
+  try {
+    localStorage.setItem(storageKey, isFlying ? "on" : "off");
+  } catch {
+    // Storage is blocked or full, so the choice lasts only as long as this view.
+  }
+}
+
 export class Video {
   /** The viewer's choice. Those who prefer reduced motion can still switch it on. */
-  isFlying = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  isFlying = loadChoice();
   private element?: HTMLVideoElement;
   private playingDate?: PlayingDate;
   private stopFlying?: Off;
@@ -38,6 +59,7 @@ export class Video {
 
   toggle(): void {
     this.isFlying = !this.isFlying;
+    saveChoice(this.isFlying);
     this.restartFlying();
   }
 

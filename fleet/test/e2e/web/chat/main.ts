@@ -43,6 +43,7 @@ for (const [i, [name, run]] of scenarios.entries()) {
     await step(name, async () => {
       await run({ viewer, server, site, room: `live:${i}` });
       assert.deepEqual(await page.evaluate(() => complaints), [], "the page has errors, or has broken its policy");
+      await page.evaluate(() => localStorage.clear());
     });
   } catch (error) {
     failed++;

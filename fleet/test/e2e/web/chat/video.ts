@@ -61,6 +61,18 @@ export const video: Scenarios = {
     assert.equal(await viewer.page.$("canvas"), null);
   },
 
+  async "the danmaku switch is remembered"({ viewer, room }) {
+    await viewer.open(room, ada, { video: "video" });
+    await switchOn(viewer);
+
+    await viewer.open(room, ada, { video: "video" });
+    assert.notEqual(await viewer.page.$("canvas"), null);
+
+    await viewer.click("Show chat over the video");
+    await viewer.open(room, ada, { video: "video" });
+    assert.equal(await viewer.page.$("canvas"), null);
+  },
+
   async "the viewer's own message flies even if a sample leaves it out"({ viewer, server }) {
     const room = "sampled:2";
     await viewer.open(room, ada, { video: "video" });
