@@ -54,8 +54,6 @@ type Options struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Page responds to HTTP requests other than those for WebSocket, tracks and the SDK; nil: 404.
 	Page http.Handler
-	// Guard wraps the handler of all HTTP requests to the clients' ports. It may be nil.
-	Guard func(http.Handler) http.Handler
 	// PageAPI serves the API for applications' servers beside Page, as well as on
 	// Config.Listen.API.
 	PageAPI  bool

@@ -299,17 +299,11 @@ func (l *listeners) open(e *Edge, opts Options) error {
 		l.shared.Configure(l.server, l.apiServer)
 		l.server.Handler = besidePage(l.shared.ForClients(l.server.Handler), l.shared.ForAPI(e.api))
 	}
-	if opts.Guard != nil {
-		l.server.Handler = opts.Guard(l.server.Handler)
-	}
 	l.server.Handler = reportPanics(l.server.Handler, e.rooms.ReportPanic)
 	l.apiServer.Handler = reportPanics(l.apiServer.Handler, e.rooms.ReportPanic)
 
 	for _, listener := range l.web {
-		ln := listener.web
-		if opts.Guard == nil { // this listener upgrades WebSockets before any handler sees them
-			ln = l.ws.Listener(ln)
-		}
+		ln := l.ws.Listener(listener.web)
 		if l.shared != nil {
 			ln = l.shared.Listener(ln)
 		}

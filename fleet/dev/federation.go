@@ -278,9 +278,6 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	opts := edgenode.Options{
 		Credentials: credentials, Dial: f.wan.dialer(s.region), Page: regionPage.handler(), Log: f.log.With("edge", name),
 	}
-	if !f.cfg.needsAccessToken() {
-		opts.Guard = requireLocalHost
-	}
 	if f.demo != nil {
 		opts.Registry = f.demo.edges[s.region].Registry()
 	}

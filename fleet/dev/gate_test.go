@@ -157,7 +157,7 @@ func TestPageLearnsWhereItIs(t *testing.T) {
 	host := launch(t).hosts()[0]
 	_, port, _ := strings.Cut(host, ":")
 	for requested, want := range map[string]string{
-		host: "//" + host + "/", "localhost:9000": "//localhost:" + port + "/", "chat.test": "//chat.test:" + port + "/", "[::1]": "//[::1]:" + port + "/",
+		host: "//" + host + "/", "localhost:9000": "//localhost:" + port + "/", "chat.example": "//chat.example:" + port + "/", "[::1]": "//[::1]:" + port + "/",
 	} {
 		_, body := request(t, http.MethodGet, "http://"+host+"/dev/info", "Host", requested)
 		var got info
@@ -184,55 +184,6 @@ func TestTokensAreLimitedToLocalPages(t *testing.T) {
 		if got := header.Get("Access-Control-Allow-Origin"); (got == origin) != allowed {
 			t.Errorf("a page of %s gets Access-Control-Allow-Origin %q", origin, got)
 		}
-	}
-}
-
-// A web site can point its own name at 127.0.0.1. Its pages then have the same origin as the server.
-func TestPublicHostNamesNeedAnAccessToken(t *testing.T) {
-	open := "http://" + launch(t).hosts()[0]
-
-	for _, path := range []string{"/dev/token?user=ada", "/v1/rooms/lobby/events", "/v1/rooms/lobby/messages", "/v1/tracks/video:1/comments"} {
-		status, body := request(t, http.MethodHead, open+path, "Host", "site.example:8080")
-		if status != http.StatusMisdirectedRequest {
-			t.Errorf("%s under a public name: got %d %s, want 421", path, status, body)
-		}
-	}
-
-	upgrade, err := http.NewRequestWithContext(t.Context(), http.MethodGet, open+"/v1/ws", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	upgrade.Host = "site.example"
-	upgrade.Header = http.Header{
-		"Origin": {"http://site.example"}, "Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
-		"Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="}, "Sec-Websocket-Protocol": {"barrage.v1.json"},
-	}
-	response, err := new(http.Transport).RoundTrip(upgrade)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = response.Body.Close()
-	if response.StatusCode != http.StatusMisdirectedRequest {
-		t.Errorf("a WebSocket under a public name: got %s, want 421", response.Status)
-	}
-
-	for host, want := range map[string]int{
-		"LocalHost":                 http.StatusOK,
-		"app.localhost.:8080":       http.StatusOK,
-		"10.0.2.2:8080":             http.StatusOK, // the host of an Android emulator
-		"host.docker.internal:8080": http.StatusOK,
-		"localhost.example":         http.StatusMisdirectedRequest,
-		"127.0.0.1.example":         http.StatusMisdirectedRequest,
-	} {
-		if status, body := request(t, http.MethodGet, open+"/dev/info", "Host", host); status != want {
-			t.Errorf("%s: got %d %s, want %d", host, status, body, want)
-		}
-	}
-
-	closed := launch(t, "--access-token-file", written(t, "open-sesame-42"))
-	host := accessInAddress.FindStringSubmatch(closed.output())[1]
-	if status, body := request(t, http.MethodGet, "http://"+host+"/dev/info", "Host", "site.example"); status != http.StatusOK {
-		t.Errorf("with an access token: got %d %s, want 200", status, body)
 	}
 }
 
