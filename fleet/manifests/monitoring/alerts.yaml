@@ -159,6 +159,14 @@ groups:
           summary: It is time to split a shard, because it can take few more messages
           description: 'A replica of shard {{ $labels.shard }} applies its log {{ $value | humanizePercentage }} of the time.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/shard-nearly-full.md
+      - alert: BarrageSanctionsNearlyFull
+        expr: max(barrage_core_pattern_sanctions_used_ratio) >= 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Mutes and bans for patterns of rooms will soon be refused
+          description: 'They use {{ $value | humanizePercentage }} of a limit.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/sanctions-nearly-full.md
       - alert: BarragePlacementBlocked
         expr: max by (placement) (barrage_core_placement_blocked) == 1
         for: 10m
@@ -348,11 +356,13 @@ groups:
           description: 'Clients of region {{ $labels.region }} are redirected, and the other regions carry its load.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/region-out-of-service.md
       - alert: BarrageCertificateExpires
-        expr: min by (region) (barrage_certificate_expires_timestamp_seconds) - time() < 7 * 86400
+        expr: |
+          min by (region) (barrage_certificate_expires_timestamp_seconds) - time() < 7 * 86400
+          or min by (region) (barrage_public_certificate_expires_timestamp_seconds) - time() < 7 * 86400
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A process will soon be refused by all others
+          summary: A process will soon be refused by the others, or by clients
           description: 'Region {{ $labels.region }}: a certificate expires in {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/certificate-expires.md
       - alert: BarrageBackupTooOld

@@ -47,6 +47,8 @@ tests:
       - {series: 'barrage_predictor_published_load{region="us", pod="b"}', values: '0x60'} # forecast-only
       - {series: 'barrage_predictor_events_age_seconds{region="eu", pod="a"}', values: '10x12 60+60x8 10x38'} # federation was away for 9 minutes
       - {series: 'barrage_certificate_expires_timestamp_seconds{region="eu"}', values: '700000x60'} # eight days
+      - {series: 'barrage_public_certificate_expires_timestamp_seconds{region="eu"}', values: '700000x60'}
+      - {series: 'barrage_core_pattern_sanctions_used_ratio{region="eu"}', values: '0.79x20 0.9x5 0.79x33'} # a burst of short bans
       - {series: 'barrage_edge_region_left{region="eu", pod="edge-1"}', values: '0x20 1x30 0x9'} # drained for half an hour
       - {series: 'kube_horizontalpodautoscaler_status_desired_replicas{namespace="barrage", horizontalpodautoscaler="edge"}', values: '19x60'}
       - {series: 'kube_horizontalpodautoscaler_spec_max_replicas{namespace="barrage", horizontalpodautoscaler="edge"}', values: '20x60'}
@@ -317,6 +319,26 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{alertname="BarrageCertificateExpires"}', value: 1}]
+
+  - name: the certificate for clients has six days left
+    interval: 1m
+    input_series:
+      - {series: 'barrage_certificate_expires_timestamp_seconds{region="eu", pod="edge-1"}', values: '9000000x30'}
+      - {series: 'barrage_public_certificate_expires_timestamp_seconds{region="eu", pod="edge-1"}', values: '518400x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="BarrageCertificateExpires"}', value: 1}]
+
+  - name: back ends have given 800 lasting bans for all rooms
+    interval: 1m
+    input_series:
+      - {series: 'barrage_core_pattern_sanctions_used_ratio{region="eu", pod="core-0"}', values: '0.8x30'}
+      - {series: 'barrage_core_pattern_sanctions_used_ratio{region="us", pod="core-0"}', values: '0.8x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="BarrageSanctionsNearlyFull"}', value: 1}]
 
   - name: all processes of a kind disappear, a different kind in each region
     interval: 1m

@@ -38,8 +38,7 @@ func TestEveryAlertHasAKindOfProblem(t *testing.T) {
 	// Metrics do not say why a room shard has no leader, so one alert covers both kinds.
 	alerts[problem.LostZone] = alerts[problem.CoreHasNoLeader]
 	for _, k := range kinds {
-		// No metric counts the sanctions of patterns, so only the list of problems shows them.
-		if alerts[k] == "" && k != problem.SanctionsNearlyFull {
+		if alerts[k] == "" {
 			t.Errorf("the kind %s has no alert", k)
 		}
 	}

@@ -400,6 +400,15 @@ spec:
       labels:
         cause: busy
         severity: warning
+    - alert: BarrageSanctionsNearlyFull
+      annotations:
+        description: They use {{ $value | humanizePercentage }} of a limit.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/sanctions-nearly-full.md
+        summary: Mutes and bans for patterns of rooms will soon be refused
+      expr: max(barrage_core_pattern_sanctions_used_ratio) >= 0.8
+      for: 10m
+      labels:
+        severity: warning
     - alert: BarragePlacementBlocked
       annotations:
         description: barrage placement show {{ $labels.placement }} has the reason.
@@ -643,9 +652,10 @@ spec:
         description: 'Region {{ $labels.region }}: a certificate expires in {{ $value
           | humanizeDuration }}.'
         runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/certificate-expires.md
-        summary: A process will soon be refused by all others
-      expr: min by (region) (barrage_certificate_expires_timestamp_seconds) - time()
-        < 7 * 86400
+        summary: A process will soon be refused by the others, or by clients
+      expr: |
+        min by (region) (barrage_certificate_expires_timestamp_seconds) - time() < 7 * 86400
+        or min by (region) (barrage_public_certificate_expires_timestamp_seconds) - time() < 7 * 86400
       for: 15m
       labels:
         severity: warning
