@@ -88,7 +88,7 @@ func (f *fleet) revertsMerge() {
 	}
 
 	revert := f.reverts(change)
-	f.awaitRollback(revert.since, "no longer asks")
+	f.awaitUndone(revert.since, withdrawn, "no longer asks")
 	if has() {
 		f.t.Error("the rollback is recorded, but eu still has the setting")
 	}

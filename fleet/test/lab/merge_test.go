@@ -13,6 +13,7 @@ const (
 	completed  = " runs everywhere and is healthy"
 	reshaped   = "nodes, regions and disks are as described"
 	rolledBack = " was rolled back from "
+	withdrawn  = " was withdrawn from "
 	raised     = "raise the capacity of "
 )
 
@@ -57,7 +58,13 @@ func (f *fleet) reverts(change merged) merged {
 // awaitRollback waits until a change has failed in the first region for the given reason. The others must never get it.
 func (f *fleet) awaitRollback(since, evidence string) {
 	f.t.Helper()
-	f.awaitCommit(since, rolledBack+"eu-1")
+	f.awaitUndone(since, rolledBack, evidence)
+}
+
+// awaitUndone is awaitRollback for any ending of a rollout.
+func (f *fleet) awaitUndone(since, ending, evidence string) {
+	f.t.Helper()
+	f.awaitCommit(since, ending+"eu-1")
 	if log := f.renderedLog(since, "%B"); !strings.Contains(log, evidence) {
 		f.t.Errorf("the rollback has another reason than %q", evidence)
 	}
