@@ -73,6 +73,7 @@ type Canary struct {
 type regionClient struct {
 	region         string
 	err            error          // why it has not connected yet; nil after the first connection
+	joinedAt       time.Time      // it gets no messages from before that
 	lastEchoSentAt time.Time      // when it sent the newest message that it has received back
 	messages       []*sentMessage // oldest first
 	firstNumber    int            // the number of messages[0]
@@ -170,6 +171,7 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 	c.mu.Lock()
 	sender := c.clients[region]
 	sender.err = nil
+	sender.joinedAt = time.Now()
 	c.mu.Unlock()
 
 	// With many regions, each one sends less often, so that the total stays within maxRate.
@@ -340,10 +342,12 @@ func (c *Canary) Account(region string, since time.Time) Result {
 
 // missedElsewhere reports whether another region should have received the message by now. That is so if
 // the region has received one of its own messages that was sent more than grace later, because all
-// messages of a room have one order. A region that receives nothing at all is no evidence of a loss.
+// messages of a room have one order. A region that receives nothing at all is no evidence of a loss, and
+// neither is one that joined the room later, for example because it was drained.
 func (c *Canary) missedElsewhere(region string, message *sentMessage, grace time.Duration) bool {
 	for _, other := range c.clients {
-		if other.region != region && other.lastEchoSentAt.Sub(message.sent) > grace {
+		wasInRoom := other.joinedAt.Before(message.sent)
+		if other.region != region && wasInRoom && other.lastEchoSentAt.Sub(message.sent) > grace {
 			return true
 		}
 	}

@@ -50,6 +50,7 @@ func TestAccount(t *testing.T) {
 		"never connected":           {service: func(s *clienttest.Server) { s.Down(eu) }, region: "eu"},
 		"the other region is away":  {during: func(s *clienttest.Server) { s.Down(us) }, region: "eu", known: true},
 		"its edges are away":        {during: func(s *clienttest.Server) { s.Down(eu) }, region: "eu", known: true, wantText: "canary messages were refused"},
+		"the other region is late":  {service: func(s *clienttest.Server) { s.Down(us) }, during: func(s *clienttest.Server) { s.Up(us) }, region: "eu", known: true},
 		"a restart of an edge":      {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(time.Second); s.Up(eu) }, region: "eu", known: true},
 		"away for longer than late": {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(2 * lateAfter); s.Up(eu) }, region: "eu", known: true, wantText: "took more than 10s"},
 		"one is lost in each region": {service: func(s *clienttest.Server) {
