@@ -447,16 +447,19 @@ func TestRunningImageIsNotBarred(t *testing.T) {
 func withImageAutomation(t *testing.T, story func(s *simulation, d draft)) {
 	t.Helper()
 	for _, branch := range []string{"main", "rendered"} {
-		t.Run(branch, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := newSimulation(t, 1, branch)
-				d := firstDraft()
-				d.fluxImages = true
-				s.start(d)
-				story(s, d)
-			})
-		})
+		t.Run(branch, func(t *testing.T) { onBranchWithImages(t, branch, story) })
 	}
+}
+
+func onBranchWithImages(t *testing.T, branch string, story func(s *simulation, d draft)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulation(t, 1, branch)
+		d := firstDraft()
+		d.fluxImages = true
+		s.start(d)
+		story(s, d)
+	})
 }
 
 func TestImageAutomationDoesNotBlockChanges(t *testing.T) {

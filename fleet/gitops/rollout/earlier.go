@@ -155,7 +155,8 @@ func (r *Repo) Origin(commit string) (o Origin, err error) {
 	} else {
 		switch rec := r.records[i]; {
 		case rec.Reshapes:
-			o = Origin{Rollout: rec, Previous: rec.Base, commit: cmp.Or(rec.Reverted, rec.lastMove())}
+			// With one branch, later steps have whatever image automation has written in the meantime.
+			o = Origin{Rollout: rec, Previous: rec.Base, commit: cmp.Or(rec.Reverted, rec.goal)}
 		case rec.Reverting == "":
 			o = Origin{Rollout: rec, Previous: rec.Base, commit: rec.Moved[0].Commit}
 		default:

@@ -20,6 +20,7 @@ type Record struct {
 	// Reshapes is true if the rollout changes the core's members or disks. Moved then lists its steps instead
 	// of waves. It must not be undone with a Rollback, which would stop nodes that vote.
 	Reshapes bool
+	goal     string // the step that has committed the fleet file towards which it reshapes
 
 	// Each of these commits is empty if there is none. A rollout may have all three.
 	Done      string // the commit that ended the rollout and kept the version
@@ -131,6 +132,10 @@ func readRecords(log []gitrepo.Commit, trusted func(commit string) bool) (record
 
 // add updates the record with the rollout's next commit.
 func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
+	if r.goal == "" || trailers.Version != r.Version {
+		r.goal = commit.Hash
+	}
+
 	r.Title = trailers.Title
 	r.Version = trailers.Version
 	r.Newest = commit.Hash
