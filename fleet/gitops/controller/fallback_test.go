@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -38,5 +39,27 @@ func TestReshapingDoesNotReadmitFailedImage(t *testing.T) {
 		s.rest()
 		s.wantEverywhere(amended.service)
 		s.wantText(fmt.Sprint(s.err), "the image 1.0.1 stays out")
+	})
+}
+
+// A pipeline that runs the command after each push would take turns with Flux forever.
+func TestCommandDoesNotUndoImageAutomation(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranchWithImages(t, "main", func(s *simulation, d draft) {
+		d.image = s.newImage("gate@eu-1")
+		s.roll(d)
+		s.merge(d)
+		before := s.head()
+
+		text := s.fleetFile(d)
+		f, err := spec.Parse(rollout.FleetFile, text)
+		s.check(err)
+		runner := &Runner{Options: s.watcher.Options, Repo: s.openRepo(), Fleet: f, Text: text, Dir: s.TempDir(), Logf: s.Logf}
+		s.check(runner.Run(s.Context()))
+
+		if s.head() != before {
+			s.Errorf("got the commit %q, want none", s.model.subjects[len(s.model.subjects)-1])
+		}
+		s.wantText(fmt.Sprint(runner.LeftOut()), "the image 1.0.1 stays out")
 	})
 }

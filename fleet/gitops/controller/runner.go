@@ -65,6 +65,11 @@ func (r *Runner) Run(ctx context.Context) error {
 		return err
 	}
 	if leftOut != nil {
+		// If Git has this file already, committing it with the fallback would only make Flux write the image again.
+		if committed, _ := r.Repo.Newest(); SameValues(committed, r.Text) { // nil after an error
+			r.Dir = ""
+		}
+
 		r.Logf("%s", leftOut)
 		r.leftOut = leftOut
 		r.Text = text
