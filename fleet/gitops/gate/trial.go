@@ -209,7 +209,7 @@ func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 	// While nobody gets in anywhere, a restart of the edges would only lock out the users who are still connected.
 	hasLockout := slices.ContainsFunc(harms, func(found harm) bool { return found.lockout })
 	if t.held >= maxHold && !hasLockout {
-		why := fmt.Sprintf("%s. After %.0f minutes the cause is still unclear, so the next attempt starts from a new baseline", excused, maxHold.Minutes())
+		why := fmt.Sprintf("%s. After %.0f minutes the cause is still unclear", excused, maxHold.Minutes())
 		return Verdict{Known: true, Broken: []string{why}, Unproven: true, Figures: figures}
 	}
 

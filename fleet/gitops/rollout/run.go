@@ -268,7 +268,7 @@ func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits 
 	case act.Kind == Wait:
 		return act.Reason, nil
 	case act.Kind == Revert:
-		return j.rollBack(ctx, rec, strings.Join(act.Evidence, "\n"), act.Unproven)
+		return j.revert(ctx, rec, act)
 	case sourceErr != nil:
 		return "", sourceErr
 	case len(moved) > 0 && rec.Version != j.Version:
@@ -282,6 +282,20 @@ func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits 
 		return "", j.done(ctx, rec, act, seen)
 	}
 	return j.move(ctx, rec, act, seen)
+}
+
+// revert rolls back a rollout that is unhealthy. If the cause is unclear, the rollout gets one more attempt. More
+// would never end if the change itself causes the peak that excuses it.
+func (j *Job) revert(ctx context.Context, rec *Record, act Action) (waits string, err error) {
+	records := j.Repo.records // the first is rec
+	isSecondAttempt := len(records) > 1 && j.owns(records[1]) && records[1].Reverting != "" && !records[1].Failed
+	retries := act.Unproven && !isSecondAttempt
+
+	evidence := strings.Join(act.Evidence, "\n")
+	if retries {
+		evidence += "\nThe next attempt starts from a new baseline"
+	}
+	return j.rollBack(ctx, rec, evidence, retries)
 }
 
 // move commits as much of a wave as the quorums allow.

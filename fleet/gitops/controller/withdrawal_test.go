@@ -1,0 +1,30 @@
+package controller
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+// A change may cause the peak that excuses its harm, for example if it removes a limit.
+func TestUnprovenChangeIsRetriedOnce(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("gate@eu-1")
+		s.merge(d)
+		for range time.Hour / tickLength {
+			if c := s.clusters[eu]; c.runs == d.service {
+				c.users.Accepted = 100
+			}
+			s.tick()
+		}
+
+		if records, _ := s.watcher.Repo.Rollouts(); len(records) != 2 {
+			s.Errorf("got %d rollouts, want 2", len(records))
+		}
+		s.wantEverywhere(service{})
+		s.wantText(fmt.Sprint(s.err), "raise version.attempt")
+	})
+}
