@@ -28,3 +28,22 @@ func TestUnprovenChangeIsRetriedOnce(t *testing.T) {
 		s.wantText(fmt.Sprint(s.err), "raise version.attempt")
 	})
 }
+
+func TestUnprovenChangeThatStaysDoesNotSpread(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		d.balanced = true
+		s.merge(d)
+		s.until("wave 1 is healthy; soaking")
+
+		s.clusters[eu].users.Users *= 3
+		s.clusters[eu].users.Failed = 10
+		s.rest()
+
+		if got := s.clusters[us].runs.image; got != 0 {
+			s.Errorf("us-1 runs image %d, want 0", got)
+		}
+		s.wantText(fmt.Sprint(s.err), "has failed, and it cannot be rolled back")
+	})
+}

@@ -289,7 +289,9 @@ func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits 
 func (j *Job) revert(ctx context.Context, rec *Record, act Action) (waits string, err error) {
 	records := j.Repo.records // the first is rec
 	isSecondAttempt := len(records) > 1 && j.owns(records[1]) && records[1].Reverting != "" && !records[1].Failed
-	retries := act.Unproven && !isSecondAttempt
+
+	// A change that has to stay would become the next attempt's baseline, and so would spread unchecked.
+	retries := act.Unproven && !isSecondAttempt && j.checkRollback(ctx, rec) == nil
 
 	evidence := strings.Join(act.Evidence, "\n")
 	if retries {
@@ -417,12 +419,7 @@ func (j *Job) continueRollback(ctx context.Context, rec *Record) (waits string, 
 // the version has not failed, and so may be rolled out again.
 func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdrawn bool) (waits string, err error) {
 	if rec.Reverting == "" {
-		// If it is not known which level the previous version understands, roll back
-		// anyway: the level does not rise before the last wave has soaked.
-		err := j.CheckAddresses(ctx, rec)
-		if err == nil && rec.Level > 0 {
-			err = rec.Returnable(j.levels(ctx))
-		}
+		err := j.checkRollback(ctx, rec)
 		if err != nil && !errors.Is(err, ErrLevel) {
 			return "", err
 		}
@@ -450,6 +447,16 @@ func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdr
 		return "", fmt.Errorf("%w by %s:\n%s", ErrReverted, short(updated.Reverting), updated.Evidence)
 	}
 	return waits, nil
+}
+
+// checkRollback returns ErrLevel if an unfinished rollout cannot be rolled back.
+func (j *Job) checkRollback(ctx context.Context, rec *Record) error {
+	// If it is not known which level the previous version understands, roll back
+	// anyway: the level does not rise before the last wave has soaked.
+	if err := j.CheckAddresses(ctx, rec); err != nil || rec.Level == 0 {
+		return err
+	}
+	return rec.Returnable(j.levels(ctx))
 }
 
 // keep ends a rollout that cannot be rolled back, so that the next one can start.
