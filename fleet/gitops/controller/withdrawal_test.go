@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,5 +46,27 @@ func TestUnprovenChangeThatStaysDoesNotSpread(t *testing.T) {
 			s.Errorf("us-1 runs image %d, want 0", got)
 		}
 		s.wantText(fmt.Sprint(s.err), "has failed, and it cannot be rolled back")
+	})
+}
+
+func TestRollbackWaitsForClusterWithNewAddresses(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		d.balanced = true
+		s.merge(d)
+		s.until("wave 1 is healthy; soaking")
+
+		s.clusters[eu].unreachable = true
+		d.origin = 1
+		s.merge(d)
+		s.tick()
+		if subjects := strings.Join(s.model.subjects, "\n"); strings.Contains(subjects, "begin to roll back") {
+			s.Fatalf("got the commits %q, want no rollback", subjects)
+		}
+
+		s.clusters[eu].unreachable = false
+		s.tick()
+		s.wantText(strings.Join(s.model.subjects, "\n"), "1.0.1 stays, because it cannot be rolled back")
 	})
 }

@@ -3,10 +3,14 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
 )
+
+// errAddressesUnknown is no verdict, because the cluster may respond at any time.
+var errAddressesUnknown = errors.New("the rollback would delete Services that core nodes may already use")
 
 // CheckAddresses returns ErrLevel if the rollback of rec would delete the Services through which core nodes now reach
 // each other. Without a quorum, they could not agree on their old addresses again.
@@ -42,6 +46,9 @@ func (f *Fleet) CheckAddresses(ctx context.Context, rec *Record) error {
 		if rec.Done != "" || slices.ContainsFunc(seen[cluster].Parts, hasApplied) {
 			return fmt.Errorf("%w: that would delete the Services through which the core nodes of %s are now reached, and can cost core its majority; "+
 				"keep their addresses, and roll out a correction instead", ErrLevel, cluster)
+		}
+		if o := seen[cluster]; !o.Known {
+			return fmt.Errorf("%w, and %s is unknown: %s; wait for it, or run barrage fleet rollback --unchecked", errAddressesUnknown, cluster, o.Why)
 		}
 	}
 	return nil

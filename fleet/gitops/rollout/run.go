@@ -420,11 +420,13 @@ func (j *Job) continueRollback(ctx context.Context, rec *Record) (waits string, 
 func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdrawn bool) (waits string, err error) {
 	if rec.Reverting == "" {
 		err := j.checkRollback(ctx, rec)
-		if err != nil && !errors.Is(err, ErrLevel) {
-			return "", err
-		}
-		if err != nil {
+		switch {
+		case errors.Is(err, errAddressesUnknown):
+			return err.Error(), nil
+		case errors.Is(err, ErrLevel):
 			return "", j.keep(ctx, rec, fmt.Errorf("%s stays: %w\n%s", rec.Title, err, evidence), withdrawn)
+		case err != nil:
+			return "", err
 		}
 	}
 
