@@ -13,14 +13,6 @@ const (
 	neighbours = "flux-system" // that team's GitRepository and Kustomization
 )
 
-// ofTheFleet is the query that leaves the other team's objects out of a list of Flux's.
-func ofTheFleet(region string) string {
-	if region != shared {
-		return ""
-	}
-	return "?fieldSelector=metadata.name!%3D" + neighbours
-}
-
 // neighboursObjects prints what changes when one of that team's objects is edited, replaced or taken over.
 const neighboursObjects = `kubectl --context ap-1 get -f . -o custom-columns=:.kind,:.metadata.name,:.metadata.uid,:.metadata.generation,:.metadata.labels,:.data`
 
