@@ -4,6 +4,7 @@ package activity
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -105,9 +106,13 @@ func buckets(now, before *dto.Histogram) (out []*rpc.LatencyBucket) {
 	}
 
 	for i, b := range now.GetBucket() {
+		if math.IsInf(b.GetUpperBound(), 1) {
+			break
+		}
 		add(b.GetUpperBound()*1000, b.GetCumulativeCount()-before.GetBucket()[i].GetCumulativeCount())
 	}
-	// Prometheus omits the bucket above the highest bound, so derive it from the total.
+
+	// Prometheus has the bucket above the highest bound only once it has an exemplar, so derive it from the total.
 	add(fromMS, now.GetSampleCount()-before.GetSampleCount())
 	return out
 }

@@ -47,3 +47,29 @@ func TestReportCoversActivitySinceLastReport(t *testing.T) {
 		expect(&rpc.EdgeActivity{Clients: 3})
 	})
 }
+
+// Prometheus adds an infinite bucket to a histogram once a traced observation is above the highest bound.
+func TestReportCountsTracedPublishAboveHighestBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		counter := prometheus.NewCounter(prometheus.CounterOpts{Name: "c"})
+		latency := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "l", Buckets: []float64{1, 10}})
+		sources := activity.Sources{
+			Clients: func() int { return 1 }, Published: counter, Delivered: counter, Panics: counter, Latency: latency,
+			Refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "r"}, []string{"reason"}),
+		}
+
+		reports := make(chan *rpc.EdgeActivity, 1)
+		go activity.Run(t.Context(), sources, func(_ context.Context, r *rpc.EdgeActivity) error {
+			reports <- r
+			return nil
+		})
+		synctest.Wait()
+		latency.(prometheus.ExemplarObserver).ObserveWithExemplar(11, prometheus.Labels{"trace_id": "1"})
+
+		got := (<-reports).GetLatency()
+		want := &rpc.LatencyBucket{FromMs: 10_000, ToMs: 10_000, Count: 1}
+		if len(got) != 1 || !proto.Equal(got[0], want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
