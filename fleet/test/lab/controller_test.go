@@ -95,10 +95,18 @@ func (f *fleet) revertsMerge() {
 	f.awaitMaximum("ap", 30)
 }
 
+// publishes pushes an image for Flux to find, and calls the webhook as a registry would. Flux polls only every ten minutes.
+func (f *fleet) publishes(tag string, env ...string) (digest string) {
+	f.t.Helper()
+	digest = f.pack(f.planted, tag, env...)
+	f.sh("curl -fsS --data '{}' " + f.receiver("eu"))
+	return digest
+}
+
 // pushesBadImage pushes a version that becomes ready, but refuses publishes.
 func (f *fleet) pushesBadImage() {
 	since, controllers := f.renderedHead(), f.read("eu", fleetPods+ofController, "{.items[*].metadata.name}")
-	digest := f.pack(f.planted, "1.8.0", "BARRAGE_PLANT=refuse-publishes")
+	digest := f.publishes("1.8.0", "BARRAGE_PLANT=refuse-publishes")
 	f.awaitRollback(since, "publishes are refused")
 	if strings.Contains(f.runningImages("eu"), digest) {
 		f.t.Error("the rollback is recorded, but eu still runs the image")
@@ -113,7 +121,7 @@ func (f *fleet) pushesBadImage() {
 // pushesImage pushes a good version, and kills the leading controller in the second wave.
 func (f *fleet) pushesImage() {
 	since := f.renderedHead()
-	digest := f.pack(f.planted, "1.9.0")
+	digest := f.publishes("1.9.0")
 	f.within(8*time.Minute, "the image reaches us", func() bool {
 		f.sleep(time.Second)
 		return strings.Contains(f.runningImages("us"), digest)

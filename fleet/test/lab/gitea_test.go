@@ -77,14 +77,20 @@ func (f *fleet) hooks() {
 	}
 
 	for _, r := range f.regions() {
-		fetch := strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", r+"-1", 1)
-		if r == shared {
-			fetch = strings.Replace(fetch, "fleet", "barrage", 1)
-		}
-		path := f.sh(fetch)
-		ip := f.kubectl(r, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
-
-		config := gitserver.Object{"url": "http://" + ip + ":9292" + path, "content_type": "json"}
+		config := gitserver.Object{"url": f.receiver(r), "content_type": "json"}
 		f.mustGitea(http.MethodPost, "/hooks", gitserver.Object{"type": "gitea", "active": true, "events": []string{"push"}, "config": config}, nil)
 	}
+}
+
+// receiver returns the URL of the webhook of a region's Flux.
+func (f *fleet) receiver(region string) string {
+	f.t.Helper()
+	fetch := strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", region+"-1", 1)
+	if region == shared {
+		fetch = strings.Replace(fetch, "fleet", "barrage", 1)
+	}
+
+	path := f.sh(fetch)
+	ip := f.kubectl(region, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
+	return "http://" + ip + ":9292" + path
 }
