@@ -87,6 +87,7 @@ type sentMessage struct {
 	remoteDelay time.Duration   // time until another region received it; 0: not yet
 	receivedBy  map[string]bool // regions that have received it
 	viewed      time.Time       // when its own region's viewer received it; zero: not yet
+	retries     int             // of any message, since the previous one was sent
 	twice       bool            // a region has received it twice
 }
 
@@ -178,6 +179,7 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 	slowdown := max(1, (len(c.clients)*rate+maxRate-1)/maxRate)
 	ticks := time.NewTicker(time.Second * time.Duration(slowdown) / rate)
 	defer ticks.Stop()
+	recordedRetries := 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -191,7 +193,10 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 			}
 		}
 
-		number, message := c.recordSend(sender)
+		retries := countRetries(conn)
+		number, message := c.recordSend(sender, retries-recordedRetries)
+		recordedRetries = retries
+
 		settle := func(_ client.Ack, err error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -203,8 +208,18 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 	}
 }
 
+// countRetries returns how often a client had to repeat a publish through the service's fault.
+func countRetries(conn *client.Client) (retries int) {
+	for _, code := range protocol.Codes() {
+		if experience.IsFailure(code) {
+			retries += int(conn.Retried(code))
+		}
+	}
+	return retries
+}
+
 // recordSend records a new message, and drops the messages that are older than resultRetention.
-func (c *Canary) recordSend(sender *regionClient) (number int, message *sentMessage) {
+func (c *Canary) recordSend(sender *regionClient, retries int) (number int, message *sentMessage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -215,7 +230,7 @@ func (c *Canary) recordSend(sender *regionClient) (number int, message *sentMess
 		sender.firstNumber++
 	}
 
-	message = &sentMessage{sent: now, receivedBy: map[string]bool{}}
+	message = &sentMessage{sent: now, retries: retries, receivedBy: map[string]bool{}}
 	sender.messages = append(sender.messages, message)
 	return sender.firstNumber + len(sender.messages) - 1, message
 }
@@ -266,6 +281,7 @@ type Result struct {
 	Delays      []string // too many messages were late or refused
 	Connections int      // to the region's edges
 	Sent        int
+	Retries     int // attempts that were refused through the service's fault
 }
 
 // Account reports on the messages that a region's client has sent since the given time.
@@ -282,7 +298,7 @@ func (c *Canary) Account(region string, since time.Time) Result {
 	}
 
 	now := time.Now()
-	var sent, inTime, lost, refused, slow, twice int
+	var sent, retries, inTime, lost, refused, slow, twice int
 	var lastRefusal error
 	for _, message := range sender.messages {
 		if message.sent.Before(since) {
@@ -290,6 +306,7 @@ func (c *Canary) Account(region string, since time.Time) Result {
 		}
 
 		sent++
+		retries += message.retries
 		age := now.Sub(message.sent)
 		// A message must reach its own region and, if there are others, at least one of them.
 		// One that is still on its way matches no case below, and counts only as sent.
@@ -320,6 +337,7 @@ func (c *Canary) Account(region string, since time.Time) Result {
 		Figures:     fmt.Sprintf("%d of %d canary messages were delivered in time", inTime, sent),
 		Connections: clientsPerRegion,
 		Sent:        sent,
+		Retries:     retries,
 	}
 	describe := func(count, tolerated int, what string) []string {
 		if count <= tolerated {

@@ -92,6 +92,31 @@ func TestAccount(t *testing.T) {
 	}
 }
 
+func TestAccountCountsRetries(t *testing.T) {
+	for code, want := range map[protocol.Code]int{protocol.Overloaded: 1, protocol.RateLimited: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			server := clienttest.New()
+			hasRefused := false
+			server.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
+				if f.GetPublish() == nil || hasRefused {
+					return nil
+				}
+				hasRefused = true
+				return clienttest.Refusal(protocol.Errorf(code, "not now"))
+			}
+
+			began := time.Now()
+			all := Start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}}, Dialer: server})
+			defer all.Close()
+			time.Sleep(time.Minute)
+
+			if got := all.Account("eu", began); got.Retries != want || len(got.Delays) > 0 {
+				t.Errorf("%s: got %+v, want %d retries and no delay", code.Name(), got, want)
+			}
+		})
+	}
+}
+
 // An edge in trouble redirects its clients to other regions. A canary stays, so that
 // it notices the problem.
 func TestCanaryStaysInItsRegion(t *testing.T) {

@@ -124,14 +124,14 @@ type Client struct {
 	rooms map[string]*Room
 	calls map[*call]struct{}
 
-	roomQueues       map[string]*roomQueue
-	keysInDoubt      keysInDoubt
-	sendable         []*roomQueue  // room queues with unsent publishes
-	backingOff       []*roomQueue  // room queues that wait after a temporary refusal
-	pending          int           // publishes without a final result
-	rateLimitedCount uint64        // publishes refused by a rate limit; each was retried
-	spaceFreed       chan struct{} // closed when pending falls below the limit; nil if no publish waits for that
-	deadlines        deadlines
+	roomQueues  map[string]*roomQueue
+	keysInDoubt keysInDoubt
+	sendable    []*roomQueue             // room queues with unsent publishes
+	backingOff  []*roomQueue             // room queues that wait after a temporary refusal
+	pending     int                      // publishes without a final result
+	retried     map[protocol.Code]uint64 // refused publishes, by the reason; nil until the first
+	spaceFreed  chan struct{}            // closed when pending falls below the limit; nil if no publish waits for that
+	deadlines   deadlines
 }
 
 // New returns a client at once, and connects in the background. Calls wait for the connection, and fail with ErrClosed
@@ -259,10 +259,13 @@ func (c *Client) Session() Info {
 // RateLimited returns how many times the server refused a publish because its user or its
 // room had reached a rate limit. The client retries these publishes, so they arrive later
 // but are not lost.
-func (c *Client) RateLimited() uint64 {
+func (c *Client) RateLimited() uint64 { return c.Retried(protocol.RateLimited) }
+
+// Retried is like RateLimited, for any temporary error.
+func (c *Client) Retried(code protocol.Code) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.rateLimitedCount
+	return c.retried[code]
 }
 
 // Ping sends a request to the server and returns the round-trip time.

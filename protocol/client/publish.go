@@ -230,9 +230,10 @@ func (c *Client) publishErrorLocked(id uint64, awaited response, e *protocol.Err
 		if unknownAfter(e.Code) {
 			p.outcomeUnknown = true
 		}
-		if e.Code == protocol.RateLimited {
-			c.rateLimitedCount++
+		if c.retried == nil {
+			c.retried = map[protocol.Code]uint64{}
 		}
+		c.retried[e.Code]++
 		p.refusal = e
 		c.refusedLocked(rq, awaited.order, e)
 	}

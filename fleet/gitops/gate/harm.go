@@ -76,6 +76,22 @@ func measure(h *history, p period, canarySent int) (list []measurement) {
 	return list
 }
 
+// findCanaryRefusals describes how the canary's publishes break the bound for errors; empty: they do not. The
+// canary stands in for users who write too little to show that. All publishes cannot, because one sender may flood.
+func findCanaryRefusals(h *history, p period, before *baseline, canary CanaryResult) string {
+	messages, ofUsers := p.messages(canary.Sent)
+	hasFewUsers := ofUsers && messages.accepted+messages.failed < minMessages
+	if h.Rules.Errors == 0 || !hasFewUsers || canary.Retries < experience.MinCases {
+		return ""
+	}
+
+	percent := 100 * float64(canary.Retries) / float64(canary.Sent+canary.Retries)
+	if percent <= max(h.Rules.Errors, worseFactor*before.Percent[boundErrors]) {
+		return ""
+	}
+	return fmt.Sprintf("%.2f %% of the canary's publishes are refused, %g %% at most", percent, h.Rules.Errors)
+}
+
 // A harm is a way in which users are served worse than before.
 type harm struct {
 	text    string

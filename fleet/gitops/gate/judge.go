@@ -69,6 +69,7 @@ type CanaryResult struct {
 	Delays      []string // messages were late or refused
 	Connections int      // that the canary has to the region's edges
 	Sent        int
+	Retries     int // attempts that were refused through the service's fault
 }
 
 // A Judge evaluates the clusters of one rollout. The zero value is ready to use. What it must know about the time

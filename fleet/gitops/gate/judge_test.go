@@ -160,6 +160,20 @@ func TestBackEndsDoNotHideRefusedUsers(t *testing.T) {
 	}
 }
 
+// A few users' messages are too small a sample for a bound, and must not hide what the canary shows.
+func TestCanaryShowsRefusalsInQuietRegion(t *testing.T) {
+	for share, want := range map[float64]string{0: "passed: ", 0.25: "of the canary's publishes are refused"} {
+		w := newWorld(t)
+		w.soak = 10 * time.Second
+		*w.eu = gatetest.Edges{Users: 2, Accepted: 1}
+		w.move(func() {
+			w.eu.Replace(0)
+			w.retryShare = share
+		})
+		w.want(2*time.Minute, want)
+	}
+}
+
 // A drained region sends the canary away, like any other client.
 func TestDrainedRegionPasses(t *testing.T) {
 	drain := func(w *world) { *w.eu = gatetest.Edges{Old: w.eu.Old, Drained: true} }

@@ -144,9 +144,14 @@ func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (
 		harms = append(lockouts, harms...)
 	}
 
+	delays := canary.Delays
+	if refusals := findCanaryRefusals(h, p, before, canary); refusals != "" {
+		delays = slices.Concat(delays, []string{refusals})
+	}
+
 	// The canary suffers from an older problem as users do, except from a lockout.
 	hadTrouble := slices.ContainsFunc(before.Symptoms, func(symptom experience.Symptom) bool { return symptom != experience.LockedOut })
-	for _, delay := range canary.Delays {
+	for _, delay := range delays {
 		if hadTrouble {
 			older = append(older, delay)
 		} else {

@@ -22,6 +22,7 @@ type world struct {
 	soak       time.Duration
 	readErr    error             // of eu's edges
 	canary     gate.CanaryResult // its faults and delays
+	retryShare float64           // of the canary's messages
 	lostUntil  time.Time         // the canary's messages before this time were lost
 
 	now      time.Time
@@ -101,6 +102,7 @@ func (w *world) account(_ string, since time.Time) gate.CanaryResult {
 	result := w.canary
 	result.Connections = 2
 	result.Sent = int(max(w.now.Sub(since).Seconds(), 0)) * canaryRate
+	result.Retries = int(w.retryShare * float64(result.Sent))
 	result.Known = result.Sent >= 10
 	result.Figures = "the canary's figures"
 	if w.eu.Drained {
