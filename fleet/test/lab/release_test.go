@@ -187,7 +187,7 @@ patches:
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: INDEX, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: BARRAGE_HEARTBEAT, value: $(INDEX)s}}
 `)
-	f.awaitRollback(since, "core")
+	f.awaitRollback(since, "barrage-core failed")
 	clients.stop()
 	if env := f.read("eu", fleetPods+ofCore, "{.items[*].spec.containers[0].env}"); strings.Contains(env, "INDEX") {
 		f.t.Errorf("a voter still has the setting: %s", env)
