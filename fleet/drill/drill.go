@@ -4,15 +4,12 @@
 package drill
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -54,7 +51,7 @@ type options struct {
 	Clients  int           `yaml:"clients" help:"number of publishers in each region, and of read-only viewers"`
 	Edges    []string      `yaml:"edges" value:"REGION=URL,..." help:"edge URLs that this machine can reach; clients try them in order (default: the URLs that the edges advertise)"`
 	CA       string        `yaml:"ca" value:"FILE" help:"CA certificates for verifying the edges (default: the system's)"`
-	Key      string        `yaml:"token_key" value:"FILE" help:"private key that signs the clients' tokens (default: the key of barrage serve on its core machines, and otherwise anonymous clients)"`
+	Key      string        `yaml:"token_key" value:"FILE" help:"private key that signs the clients' tokens (default: anonymous clients)"`
 	KeyID    string        `yaml:"token_key_id" value:"ID" help:"key id (kid) for those tokens"`
 	Issuer   string        `yaml:"token_issuer" value:"ISS" help:"issuer (iss) of those tokens, for edges with auth.issuer"`
 	Audience []string      `yaml:"token_audience" value:"AUD,..." help:"audience (aud) of those tokens, for edges with auth.audience"`
@@ -63,20 +60,6 @@ type options struct {
 // tokens describes the tokens of clients in the rooms that match a pattern.
 func (o *options) tokens(rooms string) soak.TokenFlags {
 	return soak.TokenFlags{Key: o.Key, KeyID: o.KeyID, Issuer: o.Issuer, Audience: o.Audience, Rooms: rooms}
-}
-
-// localTokenKey returns the token key of "barrage serve" if the drill is for the server on this machine, and otherwise "".
-// Tokens that the key signs must not be sent to another cluster.
-func (o *options) localTokenKey() string {
-	if o.TLS != filepath.Join(cli.DataDir(), cli.OperatorDir) {
-		return ""
-	}
-
-	path := filepath.Join(cli.DataDir(), "keys", "tokens.key")
-	if _, err := os.Stat(path); err != nil {
-		return ""
-	}
-	return path
 }
 
 // Validate refuses options that cannot work.
@@ -195,7 +178,6 @@ func start(ctx context.Context, c *cli.Call, d *drill) error {
 	d.name = c.Args[0]
 	d.other = c.Arg(1)
 	d.began = time.Now()
-	d.Key = cmp.Or(d.Key, d.localTokenKey())
 	if d.Key == "" {
 		c.Ignoref([]string{"token-key-id"}, "without --token-key")
 	}

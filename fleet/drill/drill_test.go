@@ -3,8 +3,6 @@ package drill
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -63,31 +61,5 @@ func TestClientsBeginWhereTheyWillMissSomething(t *testing.T) {
 		if text := strings.Join(got, " "); text != c.want || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s %s: %q, %v; want %q, %q", c.part, c.name, text, err, c.want, c.err)
 		}
-	}
-}
-
-func TestKeyOfServeSignsOnlyForItsOwnCluster(t *testing.T) {
-	dataDir := t.TempDir()
-	t.Setenv("BARRAGE_DATA", dataDir)
-	local := options{Options: operator.Options{TLS: filepath.Join(dataDir, "operator")}}
-	other := options{Options: operator.Defaults()}
-
-	if got := local.localTokenKey(); got != "" {
-		t.Errorf("without a key file: got %q, want none", got)
-	}
-
-	key := filepath.Join(dataDir, "keys", "tokens.key")
-	if err := os.Mkdir(filepath.Dir(key), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(key, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	if got := local.localTokenKey(); got != key {
-		t.Errorf("for this machine's server: got %q, want %q", got, key)
-	}
-	if got := other.localTokenKey(); got != "" {
-		t.Errorf("for another cluster: got %q, want none", got)
 	}
 }
