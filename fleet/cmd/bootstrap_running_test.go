@@ -43,9 +43,16 @@ func testWaitsForControllersOwnView(t *testing.T, s *site) {
 	// This leader has reached every cluster, but under the addresses that it had before.
 	s.stopController()
 	s.addLeader("earlier-controller", `{"leader": "earlier-controller", "source": "1", "reachable": ["eu-1", "us-1", "ap-1"]}`)
+	wrongAddress := []string{"--api-server", "us-1=" + s.api + "/ap-1", "--yes", "--timeout", "5m"}
+
+	// The first run ends after it has saved the address, and before it has restarted that leader.
+	s.change(func() { s.refuses = func(write string) bool { return strings.Contains(write, "earlier-controller") } })
+	_, err := s.bootstrap(wrongAddress...)
+	wantError(t, err, "restart the controller")
+	s.change(func() { s.refuses = func(string) bool { return false } })
 
 	s.interruptAt = "the controller cannot read us-1: the API server rejected the credentials"
-	_, err := s.bootstrap("--api-server", "us-1="+s.api+"/ap-1", "--yes", "--timeout", "5m")
+	_, err = s.bootstrap(wrongAddress...)
 	wantError(t, err, "interrupted")
 
 	s.interruptAt = ""

@@ -82,6 +82,8 @@ func (s *site) serveAPI(w http.ResponseWriter, r *http.Request) {
 		response = fields{"status": fields{"allowed": true}}
 	case parts[0] == "storageclasses":
 		response = fields{"items": []fields{{"metadata": fields{"name": "disk", "annotations": fields{"storageclass.kubernetes.io/is-default-class": "true"}}}}}
+	case r.Method == http.MethodDelete && s.refuses(r.URL.Path):
+		code = http.StatusInternalServerError
 	case r.Method == http.MethodDelete:
 		delete(s.objects, strings.Join([]string{cluster, namespace, parts[0], parts[1]}, "/"))
 		response = fields{"apiVersion": "v1", "kind": "Status", "status": "Success"}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,6 +30,8 @@ import (
 
 const (
 	tokenSecret = "controller-token"
+	// stalePodsAnnotation stores Kubeconfig.StalePods.
+	stalePodsAnnotation = "barrage.im/stale-controllers"
 	// Kubernetes fills in a token shortly after its Secret is created.
 	tokenPoll, tokenTimeout = 200 * time.Millisecond, 30 * time.Second
 	// podAccount is where a pod finds its own token.
@@ -38,6 +41,10 @@ const (
 // A Kubeconfig is the controller's kubeconfig. It keeps earlier contexts, because a cluster
 // may be unreachable for now, or may still have to be removed.
 type Kubeconfig struct {
+	// StalePods are the controllers that were running when an address last changed. They may report a cluster
+	// that they have reached under the old one. They are saved with the address, so no interruption loses them.
+	StalePods []string
+
 	namespace string
 	secrets   dynamic.ResourceInterface // in the controller's cluster
 	config    *api.Config
@@ -56,8 +63,15 @@ func Load(ctx context.Context, admin *rest.Config, namespace, kubeContext string
 		return nil, err
 	}
 
-	k.stored, err = readEntry(ctx, k.secrets, render.KubeconfigSecret, render.KubeconfigEntry)
-	if err != nil && !apierrors.IsNotFound(err) {
+	secret, err := k.secrets.Get(ctx, render.KubeconfigSecret, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		secret = &unstructured.Unstructured{}
+	} else if err != nil {
+		return nil, fmt.Errorf("read the Secret %s: %w", render.KubeconfigSecret, err)
+	}
+
+	k.StalePods = strings.Fields(secret.GetAnnotations()[stalePodsAnnotation])
+	if k.stored, err = decodeEntry(secret, render.KubeconfigEntry); err != nil {
 		return nil, err
 	}
 	if k.config, err = clientcmd.Load(k.stored); err != nil {
@@ -167,7 +181,12 @@ func (k *Kubeconfig) Save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return apply(ctx, k.secrets, render.KubeconfigSecret, map[string]any{"data": map[string]any{render.KubeconfigEntry: base64.StdEncoding.EncodeToString(text)}})
+
+	fields := map[string]any{"data": map[string]any{render.KubeconfigEntry: base64.StdEncoding.EncodeToString(text)}}
+	if len(k.StalePods) > 0 {
+		fields["metadata"] = map[string]any{"annotations": map[string]any{stalePodsAnnotation: strings.Join(k.StalePods, " ")}}
+	}
+	return apply(ctx, k.secrets, render.KubeconfigSecret, fields)
 }
 
 func (k *Kubeconfig) set(name string, cluster *api.Cluster, user *api.AuthInfo) {
@@ -222,6 +241,10 @@ func readEntry(ctx context.Context, secrets dynamic.ResourceInterface, name, ent
 	if err != nil {
 		return nil, fmt.Errorf("read the Secret %s: %w", name, err)
 	}
+	return decodeEntry(secret, entry)
+}
+
+func decodeEntry(secret *unstructured.Unstructured, entry string) ([]byte, error) {
 	return base64.StdEncoding.DecodeString(observe.Text(secret, "data", entry))
 }
 

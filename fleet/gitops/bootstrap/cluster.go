@@ -236,19 +236,26 @@ func (c *cluster) remountController(ctx context.Context) {
 	}
 }
 
-// restartController deletes the controller's pods, and returns their names. Their successors continue from Git.
-func (c *cluster) restartController(ctx context.Context) (deleted []string, err error) {
-	resource := c.client.Resource(pods).Namespace(c.namespace)
-	running, err := resource.List(ctx, controllerPods)
+// controllerPodNames returns the names of the controller's pods.
+func (c *cluster) controllerPodNames(ctx context.Context) (names []string, err error) {
+	list, err := c.client.Resource(pods).Namespace(c.namespace).List(ctx, controllerPods)
 	if err != nil {
 		return nil, fmt.Errorf("%s: list the controller's pods: %w", c.Name, err)
 	}
 
-	for _, pod := range running.Items {
-		if err := resource.Delete(ctx, pod.GetName(), metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return nil, fmt.Errorf("%s: restart the controller: %w", c.Name, err)
-		}
-		deleted = append(deleted, pod.GetName())
+	for _, pod := range list.Items {
+		names = append(names, pod.GetName())
 	}
-	return deleted, nil
+	return names, nil
+}
+
+// restartController deletes pods of the controller. Their successors continue from Git.
+func (c *cluster) restartController(ctx context.Context, podNames []string) error {
+	for _, name := range podNames {
+		err := c.client.Resource(pods).Namespace(c.namespace).Delete(ctx, name, metav1.DeleteOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("%s: restart the controller: %w", c.Name, err)
+		}
+	}
+	return nil
 }

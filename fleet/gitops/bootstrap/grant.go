@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/barrage-im/barrage/fleet/gitops/access"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -17,6 +18,7 @@ type grant struct {
 	config          *access.Kubeconfig
 	missingClusters clusters // those whose token or address the controller lacks
 	changesAddress  bool     // of a cluster whose token the controller has
+	hasStalePods    bool     // an earlier run has changed an address, and ended before the restart
 }
 
 // newGrant compares the controller's kubeconfig with the clusters. It returns an error if a pod could not use an address.
@@ -24,6 +26,14 @@ func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *g
 	g = &grant{servers: o.APIServers, home: all.named(f.Controller.Cluster)}
 	if g.config, err = access.Load(ctx, g.home.retrying.Config(), f.Namespace, g.home.Context); err != nil {
 		return nil, fmt.Errorf("%s: %w", g.home.Name, err)
+	}
+
+	if len(g.config.StalePods) > 0 {
+		running, err := g.home.controllerPodNames(ctx)
+		if err != nil {
+			return nil, err
+		}
+		g.hasStalePods = slices.ContainsFunc(running, func(name string) bool { return slices.Contains(g.config.StalePods, name) })
 	}
 
 	for _, c := range all {
@@ -49,7 +59,11 @@ func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *g
 }
 
 func (g *grant) plan(p *Plan) {
+	p.wait.stalePods = g.config.StalePods
 	if len(g.missingClusters) == 0 && g.config.IsSaved() {
+		if g.hasStalePods {
+			p.stepf(g.restartStalePods, "%s: restart the controller", g.home.Name)
+		}
 		return
 	}
 
@@ -59,7 +73,7 @@ func (g *grant) plan(p *Plan) {
 	}
 
 	text := "give the controller access to " + cmp.Or(joinNames(targets), "its cluster")
-	if g.changesAddress {
+	if g.changesAddress || g.hasStalePods {
 		text += ", and restart it"
 	}
 	p.stepf(func(ctx context.Context) error { return g.apply(ctx, p.wait) }, "%s: %s", g.home.Name, text)
@@ -90,15 +104,22 @@ func (g *grant) apply(ctx context.Context, w *waiter) (err error) {
 	if err := g.home.ensureNamespace(ctx, g.home.namespace); err != nil {
 		return fmt.Errorf("%s: %w", g.home.Name, err)
 	}
+
+	if g.changesAddress {
+		if g.config.StalePods, err = g.home.controllerPodNames(ctx); err != nil {
+			return err
+		}
+		w.stalePods = g.config.StalePods
+	}
 	if err := g.config.Save(ctx); err != nil {
 		return fmt.Errorf("%s: %w", g.home.Name, err)
 	}
-	if !g.changesAddress {
-		g.home.remountController(ctx)
-		return nil
-	}
 
-	// A running controller may report a cluster that it has reached under the old address. A new pod knows only the new one.
-	w.stalePods, err = g.home.restartController(ctx)
-	return err
+	g.home.remountController(ctx)
+	return g.restartStalePods(ctx)
+}
+
+// restartStalePods replaces the controllers that have used other addresses. A new pod knows only the new ones.
+func (g *grant) restartStalePods(ctx context.Context) error {
+	return g.home.restartController(ctx, g.config.StalePods)
 }
