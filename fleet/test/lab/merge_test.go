@@ -90,8 +90,11 @@ func (f *fleet) awaitCommit(since, text string) {
 	f.sh(awaitsCommit(since, text))
 }
 
+// awaitsCommit returns the command of awaitCommit. It may run beside other Git commands in the same clone, so it fetches
+// into a ref of its own, and leaves FETCH_HEAD alone. Otherwise a git pull could fail to lock its ref, or take the wrong branch.
 func awaitsCommit(since, text string) string {
-	return fmt.Sprintf(`timeout 640 sh -c 'until git fetch --quiet origin && git log --format=%%s %s..origin/rendered | grep -F %q; do sleep 2; done'`, since, text)
+	const fetch = "git fetch --quiet --no-write-fetch-head --no-auto-gc --refmap= origin +rendered:refs/awaited"
+	return fmt.Sprintf(`timeout 640 sh -c 'until %s && git log --format=%%s %s..refs/awaited | grep -F %q; do sleep 2; done'`, fetch, since, text)
 }
 
 // getsManifests puts the clusters' current directories into the reader's clone, untracked.
