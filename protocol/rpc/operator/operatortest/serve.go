@@ -3,6 +3,7 @@ package operatortest
 
 import (
 	"crypto/rand"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -62,7 +63,9 @@ func Serve(t *testing.T, o rpc.OperatorServer) []string {
 	go func() { done <- server.Serve(listener) }()
 	t.Cleanup(func() {
 		server.Stop()
-		if err := <-done; err != nil {
+
+		// A test that makes no call may end before the server has begun.
+		if err := <-done; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			t.Error(err)
 		}
 	})
