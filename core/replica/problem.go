@@ -22,7 +22,7 @@ func (s *Shard) Problem() error {
 	now := time.Now()
 	_, _, hasLeader := s.Leader()
 	switch {
-	case s.raft.State() == raft.Shutdown:
+	case s.raftState() == raft.Shutdown:
 		return ErrStopped
 	case s.differs.isSet():
 		return ErrDiffers

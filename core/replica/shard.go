@@ -328,7 +328,7 @@ func (s *Shard) Status() *rpc.ShardStatus {
 		}
 	}
 
-	switch s.raft.State() {
+	switch s.raftState() {
 	case raft.Leader:
 		status.State = "leader"
 	case raft.Candidate:
@@ -374,5 +374,16 @@ func (s *Shard) await(ctx context.Context, f raft.Future) error {
 		return ctx.Err()
 	case <-s.halted:
 		return raft.ErrRaftShutdown
+	}
+}
+
+// raftState returns Raft's state. Raft's own value can leave Shutdown again: a request that it is handling
+// when it stops makes it a follower.
+func (s *Shard) raftState() raft.RaftState {
+	select {
+	case <-s.halted:
+		return raft.Shutdown
+	default:
+		return s.raft.State()
 	}
 }
