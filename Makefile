@@ -164,11 +164,13 @@ lab-up: .lab-system bin/barrage-lab ## start the clusters
 lab-down: bin/barrage-lab ## stop them, and leave nothing behind
 	bin/barrage-lab down
 
-# The last package runs alone, because go test prints nothing of several packages until they end.
+# The last package runs alone, because go test prints nothing of several packages until they end. Its quick tests
+# come first, so that they do not fail only after an hour.
 test-lab: .lab-system .lab-programs .lab-lint test-mesh ## follow the Kubernetes guides, then inject faults under load
 	go test -C $(LAB) -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image
 	BARRAGE_LAB=1 go test -C $(LAB) -count=1 ./control
-	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 150m -skip TestPeak .
+	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -skip 'TestPeak|TestHelm|TestLab' .
+	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 150m -run 'TestHelm|TestLab' .
 
 test-peak: .lab-system .lab-programs bin/barrage ## one show with three autoscalers, then the loss of regions while the rest is too small
 	go build -o bin/audience ./fleet/test/audience

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,7 +14,7 @@ import (
 
 var someDigest = "sha256:" + strings.Repeat("ab", 32)
 
-// withKeys returns an operator without clusters, who has created the keys of the fleet guide.
+// withKeys returns an operator without clusters, who has a key for tokens in ../keys.
 func withKeys(t *testing.T) *fleet {
 	t.Helper()
 	if os.Getenv("BARRAGE_LAB") == "" {
@@ -25,14 +26,17 @@ func withKeys(t *testing.T) *fleet {
 	}
 	f := withoutLab(t)
 	f.root, f.commands, f.env = root, readTutorial(t, fleetGuide), []string{"PATH=" + root + "/bin:" + os.Getenv("PATH")}
-	f.follow("2. Keys")
+	f.sh("mkdir keys live && barrage token new-key --out keys/tokens.pem && cd live")
 	return f
 }
 
 func TestRenderedPredictorMayReachPrometheus(t *testing.T) {
 	f := withKeys(t)
-	f.sh(f.command("mkdir fleet"))
-	f.changes = []string{f.printed("3. Describe it"), version("1.0.0", someDigest), small, inTheLab, f.printed("Predictive scaling"), secondFleetFile}
+	f.sh(f.command("barrage fleet init") + " && mkdir fleet && mv fleet.yaml fleet")
+
+	// Bootstrap would add the key.
+	tokenKey := fmt.Sprintf("edge: {keys: [{algorithm: EdDSA, pem: %q}]}", f.text(filepath.Join(f.where(), "../keys/tokens.pub.pem")))
+	f.changes = []string{f.printed("2. Describe it"), version("1.0.0", someDigest), small, tokenKey, f.printed("Predictive scaling"), secondFleetFile}
 	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
 	config, policy := f.renderPredictor()
 	_, port, _ := strings.Cut(prometheusAddress, ":")
