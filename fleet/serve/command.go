@@ -97,6 +97,9 @@ func (o inviteOptions) Validate() error {
 }
 
 func notOnCoreMachine(err error) error {
+	if local := cli.CheckLocalServer(); local != nil {
+		return &ops.UsageError{Err: local}
+	}
 	return ops.Usagef("%w; run this on a core machine as the server's user or root, and set BARRAGE_DATA if the server has --data", err)
 }
 

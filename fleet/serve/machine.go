@@ -12,13 +12,14 @@ import (
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/stack"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 // Names in the data directory.
 const (
-	machineFile = "machine.json"
+	machineFile = cli.MachineFile
 	machineKey  = "machine.key"
 	keysDir     = "keys"
 	certsDir    = "certs"

@@ -87,6 +87,11 @@ func (o Options) find(c *cli.Call) (link, tokenFile string, err error) {
 	if c.Context != "" && o.API == "" {
 		return "", "", ops.Usagef("the context %s has no admin API; add one with: barrage context set %[1]s --api URL --token-file FILE", c.Context)
 	}
+	if o.API == "" && o.TokenFile == "" && !c.Given("tls") {
+		if err := cli.CheckLocalServer(); err != nil {
+			return "", "", &ops.UsageError{Err: err}
+		}
+	}
 	c.Ignoref([]string{"tls"}, "if the directory has no %s", linkFile)
 	return cmp.Or(o.API, "http://127.0.0.1:8070"), o.TokenFile, nil
 }

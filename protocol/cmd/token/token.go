@@ -153,6 +153,9 @@ func sign(_ context.Context, c *cli.Call, o *signOptions) error {
 	}
 	text, err := textfile.ReadFile(o.Key, maxInput)
 	if errors.Is(err, os.ErrNotExist) {
+		if local := cli.CheckLocalServer(); local != nil && !c.Given("key") {
+			return local
+		}
 		return cli.SuggestSudo(fmt.Errorf("%w; create a key with: barrage token new-key --out %s", err, o.Key))
 	}
 	if err != nil {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,6 +19,9 @@ import (
 
 // OperatorDir is the directory with the operator's credentials, in the working directory or in a data directory.
 const OperatorDir = "operator"
+
+// MachineFile is the file in a data directory in which "barrage serve" records its role and the stage of its first start.
+const MachineFile = "machine.json"
 
 const (
 	systemDataDir    = "/var/lib/barrage"
@@ -57,6 +61,26 @@ func SuggestSudo(err error) error {
 		}
 	}
 	return err
+}
+
+// CheckLocalServer returns why commands cannot use "barrage serve" on this machine, or nil if it knows no reason. Call it
+// when a command's defaults have failed: the usual advice to create credentials would not help in these cases.
+func CheckLocalServer() error {
+	var machine struct {
+		Role  string `json:"role"`
+		Stage string `json:"stage"` // empty once the first start is complete
+	}
+	dir := DataDir()
+	text, err := os.ReadFile(filepath.Join(dir, MachineFile))
+	isKnown := err == nil && json.Unmarshal(text, &machine) == nil
+
+	switch {
+	case isKnown && machine.Role == "edge":
+		return fmt.Errorf("%s belongs to an edge machine, which has no keys or operator credentials; run the command on a core machine", dir)
+	case isKnown && machine.Stage != "":
+		return fmt.Errorf(`barrage serve has not finished its first start in %s; try again when it logs "ready". If it has stopped, its log says why`, dir)
+	}
+	return nil
 }
 
 // WriteLocalContext atomically saves the core nodes that commands on this machine call by default.

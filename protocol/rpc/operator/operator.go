@@ -8,14 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
+	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -77,7 +81,17 @@ func (o Options) Call(ctx context.Context, log io.Writer, f func(context.Context
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	return rpc.Explain(f(ctx, rpc.NewOperatorClient(conn)), o.Server)
+
+	err = f(ctx, rpc.NewOperatorClient(conn))
+
+	// The server on this machine writes its credentials before its core node listens.
+	usesLocalServer := o.TLS == filepath.Join(cli.DataDir(), cli.OperatorDir)
+	if usesLocalServer && status.Code(err) == codes.Unavailable {
+		if local := cli.CheckLocalServer(); local != nil {
+			return local
+		}
+	}
+	return rpc.Explain(err, o.Server)
 }
 
 // Dial connects to the first core node that responds. It writes warnings about the certificate
@@ -99,7 +113,7 @@ func (o Options) Dial(log io.Writer, more ...grpc.DialOption) (*grpc.ClientConn,
 
 	creds, err := pki.Load(o.TLS, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
-		return nil, cli.SuggestSudo(fmt.Errorf("%w; name the operator's directory with --tls, or create one: barrage cert issue --role operator", err))
+		return nil, o.explainCredentials(err)
 	}
 	conn, err := grpc.NewClient(target, append(more, grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(credentials.NewTLS(creds.ClientConfig(pki.Core, "h2"))))...)
@@ -107,6 +121,21 @@ func (o Options) Dial(log io.Writer, more ...grpc.DialOption) (*grpc.ClientConn,
 		return nil, fmt.Errorf("core node %s: %w", o.Server, err)
 	}
 	return conn, nil
+}
+
+// explainCredentials adds a remedy to an error from loading the operator's certificate.
+func (o Options) explainCredentials(err error) error {
+	explained := fmt.Errorf("%w; name the operator's directory with --tls, or create one: barrage cert issue --role operator", err)
+
+	// Without flags and without ./operator, the user may mean the server on this machine.
+	defaults := Defaults()
+	if o.Server == defaults.Server && o.TLS == defaults.TLS && errors.Is(err, fs.ErrNotExist) {
+		if local := cli.CheckLocalServer(); local != nil {
+			return local
+		}
+		explained = fmt.Errorf("%w\nif barrage serve runs on this machine, it creates one itself: wait until it is ready, and set BARRAGE_DATA if it has --data", explained)
+	}
+	return cli.SuggestSudo(explained)
 }
 
 // listResolver gives gRPC the addresses in a list. gRPC starts on the next address when one fails or
