@@ -325,6 +325,7 @@ func TestUsage(t *testing.T) {
 		"idle --encoding json --server tcp://h:1": "needs WebSocket",
 		"idle --compress --server tcp://h:1":      "--compress needs WebSocket",
 		"idle --resume-tls":                       "--resume-tls needs TLS",
+		"fanout --ca missing.crt":                 "--ca: ",
 		"idle --spread 2 --server quic://h:1":     "--spread needs TCP",
 		"publish --publish-only":                  "nobody would check",
 		"publish --connections 17":                "between 1 and 16",

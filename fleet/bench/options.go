@@ -2,6 +2,7 @@ package bench
 
 import (
 	"cmp"
+	"crypto/x509"
 	"fmt"
 	"net/url"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -20,6 +22,7 @@ import (
 type options struct {
 	Server        string `yaml:"server" value:"URLS" help:"URLs of edges (ws, wss, tcp, tcps, quic, or https for WebTransport), separated by commas; connections are spread over them"`
 	PublishServer string `yaml:"publish_server" value:"URLS" help:"URLs of edges for the publishers (default --server)"`
+	CA            string `yaml:"ca" value:"FILE" help:"CA certificates for verifying the edges (default: the system's)"`
 
 	Tokens soak.TokenFlags `yaml:",inline"`
 
@@ -53,6 +56,7 @@ type options struct {
 	publishTo []*url.URL
 	encoding  protocol.Encoding
 	pids      []int
+	roots     *x509.CertPool // nil: the system's
 }
 
 // defaults returns the default options of a mode.
@@ -90,6 +94,11 @@ func (o *options) Validate() (err error) {
 	if o.encoding, err = parseEncoding(o.Encoding, o.servers); err != nil {
 		return err
 	}
+	if o.CA != "" {
+		if o.roots, err = pki.LoadRoots(o.CA); err != nil {
+			return fmt.Errorf("--ca: %w", err)
+		}
+	}
 	return o.check()
 }
 
@@ -110,6 +119,8 @@ func parseEncoding(name string, servers []*url.URL) (protocol.Encoding, error) {
 }
 
 func isWebSocket(u *url.URL) bool { return u.Scheme == "ws" || u.Scheme == "wss" }
+
+func isEncrypted(u *url.URL) bool { return transport.KindOf(u.String()).Encrypted }
 
 // publishersJoin reports whether publishers receive their rooms' messages during the load.
 func (o *options) publishersJoin() bool { return !o.ReadBack && !o.PublishOnly }
@@ -173,8 +184,10 @@ func (o *options) check() error {
 		return fmt.Errorf("%d publishers: at most %d", o.Rooms*o.Publishers, 0xffff)
 	case o.Compress && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !isWebSocket(u) }):
 		return fmt.Errorf("--compress needs WebSocket: give --server only ws:// or wss:// URLs")
-	case o.ResumeTLS && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !transport.KindOf(u.String()).Encrypted }):
+	case o.ResumeTLS && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !isEncrypted(u) }):
 		return fmt.Errorf("--resume-tls needs TLS: give --server only encrypted URLs, such as wss://")
+	case o.CA != "" && !slices.ContainsFunc(slices.Concat(o.servers, o.publishTo), isEncrypted):
+		return fmt.Errorf("--ca needs TLS: give --server an encrypted URL, such as wss://")
 	case o.Spread > 0 && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return transport.OverUDP(u.String()) }):
 		return fmt.Errorf("--spread needs TCP: give --server no quic:// or https:// URL")
 	case o.ReadBack && (o.mode != "publish" || o.Members > 0):

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -45,6 +46,7 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 	defer stop()
 	c, err := client.Dial(dialing, client.Config{
 		Endpoints:      servers,
+		TLS:            &tls.Config{RootCAs: r.opt.roots},
 		Token:          func(context.Context) (string, error) { return r.tokens.Issue(fmt.Sprintf("bench-p%d", n)) },
 		Client:         "barrage-bench/1",
 		JSON:           r.opt.encoding == protocol.JSON,

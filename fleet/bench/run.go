@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -76,9 +77,12 @@ func newRun(opt options, stderr io.Writer) (*run, error) {
 		return nil, err
 	}
 	dialer := lean.Dialer{Spread: opt.Spread, Subprotocol: "barrage.v1." + opt.encoding.String(), Compress: opt.Compress}
+	dialer.TLS = &tls.Config{}
 	if opt.ResumeTLS {
 		dialer.TLS = lean.Resuming()
 	}
+	dialer.TLS.RootCAs = opt.roots
+
 	return &run{opt: opt, tokens: tokens, stderr: stderr, ledger: ledger.New(), loop: loop, dialer: dialer, began: time.Now()}, nil
 }
 
@@ -145,7 +149,7 @@ func (r *run) publishersOfNextClient(first int) int {
 // withAdvice adds advice to a network error.
 func withAdvice(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("%w: on Linux, set SSL_CERT_FILE to a file with the authority's certificate", err)
+		return fmt.Errorf("%w: pass the CA's certificate with --ca", err)
 	}
 	if _, ok := errors.AsType[*net.OpError](err); ok {
 		return fmt.Errorf("%w: check that an edge is running at that address, and that --server is correct", err)

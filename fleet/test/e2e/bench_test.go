@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -21,7 +20,7 @@ func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux takes the authority from SSL_CERT_FILE, and counts the bytes of a connection")
+		t.Skip("only Linux counts the bytes of a connection")
 	}
 	ca, err := pki.NewCA("web", time.Now().Add(-time.Hour))
 	if err != nil {
@@ -39,9 +38,9 @@ func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 		server := regexp.MustCompile(scheme + `://[^ \]]+`).FindString(c.Edges[0].Output(t))
 		cmd := exec.CommandContext(t.Context(), rig.Binary(t), append(strings.Fields(
 			"bench fanout --members 40 --rate 50 --size 2000 --warmup 0s --duration 2s --drain 1m "+flags),
-			"--server", server, "--token-key", c.KeyFile)...)
+			"--server", server, "--token-key", c.KeyFile, "--ca", filepath.Join(web, "ca.crt"))...)
 		var progress strings.Builder
-		cmd.Env, cmd.Stderr = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(web, "ca.crt")), &progress
+		cmd.Stderr = &progress
 		out, err := cmd.Output()
 		if err == nil {
 			err = json.Unmarshal(out, &report)
