@@ -125,7 +125,7 @@ func testRoundTrip(i importer) {
 	}
 	i.wantText("", "export video:a", `{"at_ms":8999,"text":"  two\nlines\r\n","mode":"top","color":"#00ff00","size":36,"user":"o'neil","name":"Pat","written_ms":`, numbered(1500))
 	i.wantText("", "export video:a --format xml", `<d p="9.000,5,36,65280,`, `,0,o'neil,2">&lt;b&gt;"bold"`, `<d p="7.919,1,25,16777215,1600000000,0,u1,c1">no. 1</d>`, "</i>\n")
-	if csv := i.operate(room.Command(), "export", "video:a", "--format", "csv"); !strings.Contains(csv, ",7919,scroll,#ffffff,25,2020-09-13T12:26:40.000Z\r\n") {
+	if csv := i.operate(room.Command(), "export", "video:a", "--format", "csv"); !strings.Contains(csv, ",7919,scroll,#ffffff,25,2020-09-13T12:26:40.000Z,\r\n") {
 		i.Errorf("the CSV has no position:\n%.900s", csv)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -103,6 +104,24 @@ func TestSpanMatchesMemberView(t *testing.T) {
 	r.fault = func() error { r.add(&wire.Message{}); r.add(&wire.Message{}); r.add(&wire.Message{}); return nil }
 	if _, rows, err := r.export(t, export.Query{}); err != nil || column(rows, 5) != "bcde" || len(rows) != 4 {
 		t.Errorf("a room that grows faster than it is read: %v, %v", rows, err)
+	}
+}
+
+func TestCSVEndsWithReplyTo(t *testing.T) {
+	r := roomOf("question")
+	r.add(&wire.Message{Text: "answer", ReplyTo: 1})
+	r.add(&wire.Message{Text: "comment", ReplyTo: 2, Danmaku: &wire.Danmaku{AtMs: 1500}})
+
+	_, rows, err := r.export(t, export.Query{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// Scripts read columns by position, so reply_to follows the 15 released ones.
+	for i, want := range []string{"", "1", "2"} {
+		if got := rows[i][15:]; !slices.Equal(got, []string{want}) {
+			t.Errorf("message %d ends with the cells %q, want %q", i+1, got, want)
+		}
 	}
 }
 

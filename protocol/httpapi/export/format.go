@@ -59,10 +59,10 @@ var formats = map[string]*format{
 	CSV: {
 		mediaType: "text/csv", extension: "csv",
 		// Without the byte order mark, Excel reads the file in the system's code page.
-		header:  "\ufeffseq,time,sender,name,kind,text,data,moderator,back_end,badges,at_ms,mode,color,size,written\r\n",
+		header:  "\ufeffseq,time,sender,name,kind,text,data,moderator,back_end,badges,at_ms,mode,color,size,written,reply_to\r\n",
 		message: appendRow,
 		truncated: func(out []byte, why string) []byte {
-			return append(appendCell(append(out, "error,,,,"...), why), ",,,,,,,,,\r\n"...)
+			return append(appendCell(append(out, "error,,,,"...), why), ",,,,,,,,,,\r\n"...)
 		},
 	},
 }
@@ -88,13 +88,24 @@ func appendRow(out []byte, m *wire.Message) []byte {
 	out = strconv.AppendBool(append(out, ','), m.GetModerator())
 	out = strconv.AppendBool(append(out, ','), m.GetBackEnd())
 	out = appendCell(out, strings.Join(m.GetProfile().GetBadges(), " "))
+	out = appendCommentCells(out, m)
+
+	out = append(out, ',')
+	if m.GetReplyTo() != 0 {
+		out = strconv.AppendUint(out, m.GetReplyTo(), 10)
+	}
+	return append(out, "\r\n"...)
+}
+
+// appendCommentCells appends the columns from at_ms to written, which are empty for chat messages.
+func appendCommentCells(out []byte, m *wire.Message) []byte {
 	if m.GetDanmaku() == nil {
-		return append(out, ",,,,,\r\n"...)
+		return append(out, ",,,,,"...)
 	}
 
 	c := comments.Of(m)
 	out = fmt.Appendf(out, ",%d,%s,%s,%d,", c.AtMS, cmp.Or(c.Mode, protocol.ModeScroll), cmp.Or(c.Color, protocol.DefaultColor), cmp.Or(c.Size, protocol.DefaultSize))
-	return append(appendTime(out, c.WrittenMS), "\r\n"...)
+	return appendTime(out, c.WrittenMS)
 }
 
 func appendTime(out []byte, ms int64) []byte {
