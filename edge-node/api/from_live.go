@@ -78,6 +78,11 @@ func (a *API) fromLive(ctx context.Context, in *fromLiveIn) (*copied, error) {
 	if err := a.seekCopy(ctx, c); err != nil {
 		return nil, err
 	}
+	if in.Cursor == "" {
+		if err := a.checkEarlierCopies(ctx, c); err != nil {
+			return nil, err
+		}
+	}
 
 	deadline := time.Now().Add(copyTime)
 	end := c.after + uint64(cmp.Or(in.Limit, maxCopied))

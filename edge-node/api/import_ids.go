@@ -130,9 +130,8 @@ func (a *API) findEpochs(ctx context.Context, c *liveCopy, fromMS, toMS uint32) 
 		c.epochs = []string{c.epoch}
 	}
 	for _, m := range page.GetComments() {
-		d := m.GetDanmaku()
-		epoch, _, ok := strings.Cut(d.GetId(), "-")
-		sameVideoStart := d.GetWrittenMs()-int64(d.GetAtMs()) == int64(c.ZeroMS)
+		epoch, _, ok := strings.Cut(m.GetDanmaku().GetId(), "-")
+		sameVideoStart := zeroOf(m) == int64(c.ZeroMS)
 		if ok && sameVideoStart && !slices.Contains(c.epochs, epoch) && len(c.epochs) < maxCopyEpochs {
 			c.epochs = append(c.epochs, epoch)
 		}

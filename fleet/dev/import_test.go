@@ -51,6 +51,7 @@ func TestCommentsMoveInAndOut(t *testing.T) {
 	for name, test := range map[string]func(importer){
 		"round trip": testRoundTrip, "causes": testImportCauses, "quota": testImportQuota, "faults": testImportFaults, "refusals": testImportRefusals,
 		"from live": testFromLive, "long stream": testLongStream, "delete": testDeleteTrack, "shared ids": testSharedIDs, "dump": testImportDump, "mutes": testImportMutes,
+		"other zero": testCopyWithOtherZero,
 	} {
 		t.Run(name, func(t *testing.T) {
 			i := importer{application: a}
@@ -280,6 +281,36 @@ func testFromLive(i importer) {
 	publish("live:short", `{"text":"hello"}`)
 	i.expectAPI(0, i.shop, "POST /rooms/video:f/comments/from-live", request+`,"cursor":"`+first.Cursor+`"}`, 200, `"cause":"trimmed","count":1,"first":3`, `"missing_before":4}`)
 	i.wantText("", fmt.Sprint("from-live video:f live:short --zero ", early), "the messages before 4 have left the history", "imported 2 comments\n")
+}
+
+func testCopyWithOtherZero(i importer) {
+	publish := func(room string) int64 {
+		at := i.post(0, i.shop, "/rooms/"+room+"/messages", `{"text":"hello"}`, "").TimeMS
+		await.True(i, "the next message has a later time", func() bool { return time.Now().UnixMilli() > at+1 })
+		return at
+	}
+	zero := publish("live:parts") - 1000
+	publish("live:guest")
+	secondPart := publish("live:parts")
+	command := func(room string, zero int64) string {
+		return fmt.Sprint("from-live video:parts ", room, " --zero ", zero)
+	}
+	i.wantText("", fmt.Sprint(command("live:parts", zero), " --to ", secondPart), "imported 1 comment\n")
+
+	// The refusal names the start of the earlier copy.
+	i.wantText("", command("live:parts", zero-500), "error: bad_argument", fmt.Sprint(zero), "new track")
+	i.wantText("", command("live:parts", zero+500), "error: bad_argument", fmt.Sprint(zero), "new track")
+
+	// Another room, or another part of the stream, may have a start of its own.
+	i.wantText("", command("live:guest", zero-500), "imported 1 comment\n")
+	i.wantText("", fmt.Sprint(command("live:parts", zero+500), " --from ", secondPart), "imported 1 comment\n")
+
+	// Without --to, the first copy would now repeat the second part.
+	i.wantText("", command("live:parts", zero), "error: bad_argument", fmt.Sprint(zero+500))
+
+	if got := i.run("", "export", "video:parts"); strings.Count(got, "\n") != 3 {
+		i.Errorf("the track has these comments, want 3:\n%s", got)
+	}
 }
 
 // The command follows the cursor, and erasure reaches the copy.
