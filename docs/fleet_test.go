@@ -13,6 +13,18 @@ import (
 func TestFleetPageIsCurrent(t *testing.T) {
 	var b strings.Builder
 	process, custom, tokens := config.SchemaOf(&spec.Process{}), config.SchemaOf(&spec.Custom{}), config.SchemaOf(&spec.Tokens{})
+
+	// Several lists have the same kind of item. Its fields are listed once, under the shortest key.
+	itemsOf := map[string]*config.Schema{"tolerations": process.Properties["tolerations"].Items, "keys": tokens.Properties["keys"].Items}
+	listedUnder := func(items *config.Schema) string {
+		for key, listed := range itemsOf {
+			if items != nil && slices.Equal(items.Keys, listed.Keys) {
+				return key
+			}
+		}
+		return ""
+	}
+
 	var rows func(prefix string, s *config.Schema)
 	rows = func(prefix string, s *config.Schema) {
 		keys := slices.Clone(s.Keys)
@@ -25,6 +37,10 @@ func TestFleetPageIsCurrent(t *testing.T) {
 			key, p, value := prefix+name, s.Properties[name], ""
 			if p.Default != nil {
 				value = fmt.Sprint(p.Default)
+			}
+			if other := listedUnder(p.Items); other != "" && other != key {
+				fmt.Fprintf(&b, "| `%s` | %s | %s (fields as in `%s`) |\n", key, shownDefault(value), cell(p.Description), other)
+				continue
 			}
 			if p.Description != "" {
 				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", key, shownDefault(value), cell(p.Description))
