@@ -908,8 +908,10 @@ type Moderate struct {
 	FollowsRoom    bool          `protobuf:"varint,22,opt,name=follows_room,json=followsRoom,proto3" json:"follows_room,omitempty"`            // purge and clear, in a moderation feed: it repeats one in the feed's room, so it is not audited again
 	TargetChecked  bool          `protobuf:"varint,23,opt,name=target_checked,json=targetChecked,proto3" json:"target_checked,omitempty"`      // the edge has compared the ranks of user's connections, which are newer than its last message
 	Application    string        `protobuf:"bytes,30,opt,name=application,proto3" json:"application,omitempty"`                                // the prefix of the actor's issuer; each has its own part of the audit log
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// From level 5 on:
+	RequestId     uint64 `protobuf:"varint,24,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // clear: the same in all attempts, so that only one takes effect. Core sets it; 0: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Moderate) Reset() {
@@ -1115,6 +1117,13 @@ func (x *Moderate) GetApplication() string {
 		return x.Application
 	}
 	return ""
+}
+
+func (x *Moderate) GetRequestId() uint64 {
+	if x != nil {
+		return x.RequestId
+	}
+	return 0
 }
 
 // Locks name the settings that only operators can change.
@@ -3375,7 +3384,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\breserved\x18\r \x01(\bR\breserved\x12\x1c\n" +
 	"\tovertakes\x18\x0e \x01(\rR\tovertakes\x12&\n" +
 	"\x0fuser_is_service\x18\x0f \x01(\bR\ruserIsService\x12\x16\n" +
-	"\x06sender\x18\x10 \x01(\x04R\x06sender\"\x86\x06\n" +
+	"\x06sender\x18\x10 \x01(\x04R\x06sender\"\xa5\x06\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +
@@ -3404,7 +3413,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05locks\x18\x15 \x01(\v2\x15.barrage.rpc.v1.LocksR\x05locks\x12!\n" +
 	"\ffollows_room\x18\x16 \x01(\bR\vfollowsRoom\x12%\n" +
 	"\x0etarget_checked\x18\x17 \x01(\bR\rtargetChecked\x12 \n" +
-	"\vapplication\x18\x1e \x01(\tR\vapplication\"#\n" +
+	"\vapplication\x18\x1e \x01(\tR\vapplication\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x18 \x01(\x04R\trequestId\"#\n" +
 	"\x05Locks\x12\x1a\n" +
 	"\bsettings\x18\x01 \x03(\tR\bsettings\"\xfe\x01\n" +
 	"\fRoomDeletion\x12\x12\n" +

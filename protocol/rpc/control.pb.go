@@ -3626,6 +3626,7 @@ type ControlResult struct {
 	Drill         uint64                 `protobuf:"varint,80,opt,name=drill,proto3" json:"drill,omitempty"`                                     // put_drill: its id
 	Kept          *Sanction              `protobuf:"bytes,81,opt,name=kept,proto3" json:"kept,omitempty"`                                        // moderate: as Result.sanction without a code
 	RetryAfterMs  uint64                 `protobuf:"varint,82,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"` // 0: not known
+	WebhookKey    uint32                 `protobuf:"varint,83,opt,name=webhook_key,json=webhookKey,proto3" json:"webhook_key,omitempty"`         // put_webhook: the number of its key, which may be higher than was asked for. From level 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3705,6 +3706,13 @@ func (x *ControlResult) GetKept() *Sanction {
 func (x *ControlResult) GetRetryAfterMs() uint64 {
 	if x != nil {
 		return x.RetryAfterMs
+	}
+	return 0
+}
+
+func (x *ControlResult) GetWebhookKey() uint32 {
+	if x != nil {
+		return x.WebhookKey
 	}
 	return 0
 }
@@ -5002,7 +5010,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\vDisconnects\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12<\n" +
 	"\vdisconnects\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.DisconnectR\vdisconnects\"\r\n" +
-	"\vControlTick\"\xf1\x01\n" +
+	"\vControlTick\"\x92\x02\n" +
 	"\rControlResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
@@ -5010,7 +5018,9 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x04plan\x18( \x01(\v2\x1a.barrage.rpc.v1.PolicyPlanR\x04plan\x12\x14\n" +
 	"\x05drill\x18P \x01(\x04R\x05drill\x12,\n" +
 	"\x04kept\x18Q \x01(\v2\x18.barrage.rpc.v1.SanctionR\x04kept\x12$\n" +
-	"\x0eretry_after_ms\x18R \x01(\x04R\fretryAfterMs\"\xe3\x05\n" +
+	"\x0eretry_after_ms\x18R \x01(\x04R\fretryAfterMs\x12\x1f\n" +
+	"\vwebhook_key\x18S \x01(\rR\n" +
+	"webhookKey\"\xe3\x05\n" +
 	"\fControlState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x129\n" +
