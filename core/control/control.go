@@ -79,6 +79,7 @@ type Control struct {
 	backups       Backups
 	lastErasure   uint64 // the number of the newest erasure
 	deletions     deletionLogs
+	retiredKeys   retiredKeys
 
 	policyVersions policyVersions
 	drills         drillRecords
@@ -237,7 +238,7 @@ func (c *Control) command(cmd *rpc.ControlCommand, res *rpc.ControlResult) *prot
 	case *rpc.ControlCommand_DrillReport:
 		return c.drills.report(c.batch, c.Level(), op.DrillReport)
 	case *rpc.ControlCommand_PutWebhook:
-		return c.putWebhook(cmd.Actor, op.PutWebhook.GetWebhook())
+		return c.putWebhook(cmd.Actor, op.PutWebhook.GetWebhook(), res)
 	case *rpc.ControlCommand_RemoveWebhook:
 		return c.removeWebhook(cmd.Actor, op.RemoveWebhook.GetName())
 	case *rpc.ControlCommand_DisconnectUser:

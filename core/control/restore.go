@@ -52,7 +52,10 @@ func (c *Counts) Add(key, value []byte) error {
 	case keyErasure:
 		c.Erasures = append(c.Erasures, &rpc.Erasure{})
 		return proto.Unmarshal(content, c.Erasures[len(c.Erasures)-1])
-	case keyDeletion, keyLater: // clearings are the only later kind
+	case keyDeletion, keyLater:
+		if string(key) == retiredKeysKey {
+			return c.control.loadKV(key, content)
+		}
 		return c.Deletions.add(key, content)
 	case keyChunk:
 		// The chunks of filter bundles are not part of the state in memory.

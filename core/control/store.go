@@ -36,6 +36,7 @@ import (
 //	x number       rpc.Erasure; big endian
 //	X number       rpc.RoomDeletion; big endian
 //	zc number      the same for a clearing
+//	zw             rpc.Webhooks, with the names and key numbers of removed ones
 //	b digest       a bundle: its size, received bytes, time of the last chunk (uvarints)
 //	c digest offset a bundle's chunk; big endian, so that the chunks are in order. Load
 //	               does not read them
@@ -245,6 +246,9 @@ func (c *Control) load(key, content []byte) bool {
 	case keyErasure:
 		return c.loadErasure(key)
 	case keyDeletion, keyLater:
+		if string(key) == retiredKeysKey {
+			return c.retiredKeys.load(content)
+		}
 		return c.deletions.load(key)
 	case keyBundle:
 		return c.loadBundle(key, content)

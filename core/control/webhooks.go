@@ -21,7 +21,7 @@ func findWebhook(hooks []*rpc.Webhook, name string) (int, bool) {
 }
 
 // putWebhook adds a webhook, or replaces the one of that name.
-func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
+func (c *Control) putWebhook(actor string, w *rpc.Webhook, res *rpc.ControlResult) *protocol.Error {
 	if err := rpc.WebhookFeature(w).Require(c.Level()); err != nil {
 		return err
 	}
@@ -32,6 +32,10 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 	// Off is the reason why the webhook is switched off. From LevelWebhookPause on, such a webhook is only paused: its
 	// events are kept.
 	w.Paused = w.Off != "" && c.Level() >= rpc.LevelWebhookPause
+
+	// The webhook may have been removed because its key had leaked.
+	w.Key = max(w.Key, c.retiredKeys.lowestUnused(w.Name))
+	res.WebhookKey = w.Key
 
 	hooks := slices.Clone(c.hooks.Webhooks) // State shares the old ones
 	i, ok := findWebhook(hooks, w.Name)
@@ -59,6 +63,7 @@ func (c *Control) removeWebhook(actor, name string) *protocol.Error {
 	if !ok {
 		return protocol.Errorf(protocol.NotFound, "unknown webhook %.80q", name)
 	}
+	c.retiredKeys.add(c, c.hooks.Webhooks[i])
 	c.setWebhooks(slices.Delete(slices.Clone(c.hooks.Webhooks), i, i+1), c.hooks.RegionChanges)
 	c.record(actor, "remove_webhook", name)
 	return nil

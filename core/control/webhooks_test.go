@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -163,5 +164,48 @@ func TestRefusalOfWebhookNamesEventThatNeedsLevel3(t *testing.T) {
 	w := &rpc.Webhook{Events: []string{rpc.EventMessageHeld, rpc.EventMessageDenied}}
 	if err := rpc.WebhookFeature(w).Require(2); err == nil || !strings.Contains(err.Message, "the event message.denied needs level 3") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// Signing keys are derived from the name and the number, so a number must not be used again.
+func TestRemovedWebhookDoesNotGetItsKeyBack(t *testing.T) {
+	for level, want := range map[uint32]uint32{rpc.LevelRetiredKeys - 1: 0, rpc.LevelRetiredKeys: 3} {
+		r := newReplica()
+		rotated := webhook("shop")
+		rotated.Key = 2
+		r.must(t, 1000, initCluster(), putNode(levelNode("n1", level, nil)), raiseLevel(level), putWebhook(rotated), removeWebhook("shop"))
+		if err := r.Load(&r.store); err != nil {
+			t.Fatal(err)
+		}
+
+		// The second command for the shop is a retry.
+		r.must(t, 1000, putWebhook(webhook("shop")), putWebhook(webhook("shop")), putWebhook(webhook("zebra")))
+
+		hooks := r.State().GetWebhooks().GetWebhooks()
+		if got := hooks[0].GetKey(); got != want {
+			t.Errorf("level %d: the webhook has key %d, want %d", level, got, want)
+		}
+		if got := hooks[1].GetKey(); got != 0 {
+			t.Errorf("level %d: a new name has key %d, want 0", level, got)
+		}
+	}
+}
+
+func TestRetiredKeysAreBoundedAndBackedUp(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.Level))
+	for i := range control.MaxRetiredKeys + 1 {
+		name := fmt.Sprint("w", i)
+		r.must(t, 1000, putWebhook(webhook(name)), removeWebhook(name))
+	}
+
+	r.must(t, 1000, putWebhook(webhook("w0")), putWebhook(webhook("w1")))
+
+	if hooks := r.State().GetWebhooks().GetWebhooks(); hooks[0].GetKey() != 0 || hooks[1].GetKey() != 1 {
+		t.Errorf("got %v, want only the oldest name to be forgotten", hooks)
+	}
+	counts := control.NewCounts()
+	if err := machine.All(&r.store, counts.Add); err != nil || len(counts.Deletions.Records) != 0 {
+		t.Errorf("a backup reads the deletions %v, with the error %v; want neither", counts.Deletions.Records, err)
 	}
 }

@@ -89,11 +89,14 @@ func (s *Service) view(w *rpc.Webhook) service.Webhook {
 	return v
 }
 
+// put stores a webhook. It updates w.Key, which core raises if a removed webhook of that name has used the number.
 func (s *Service) put(ctx context.Context, w *rpc.Webhook) error {
 	res, err := s.core.SetWebhook(ctx, &rpc.PutWebhook{Webhook: w})
 	if err != nil {
 		return err
 	}
+
+	w.Key = max(w.Key, res.GetWebhookKey())
 	return res.Err()
 }
 

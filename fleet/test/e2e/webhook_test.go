@@ -45,6 +45,35 @@ func receivers() []webhookReceiver {
 	}
 }
 
+func TestWebhookThatIsAddedAgainHasNewKey(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	d := startDev(t)
+	d.operator.AwaitLevel(t, rpc.LevelRetiredKeys)
+	d.operator.Env = []string{"BARRAGE_OPERATOR_TLS=" + d.operator.Dir, "BARRAGE_CONTEXTS_FILE=" + filepath.Join(t.TempDir(), "none")}
+	secretFrom := func(args ...string) string {
+		t.Helper()
+		out, err := d.operator.TryLocal(t, append(append([]string{"webhook"}, args...), "--json")...)
+		var hook service.Webhook
+		if err := errors.Join(err, json.Unmarshal([]byte(out), &hook)); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return hook.Secret
+	}
+	url := "http://" + rig.FreeAddress(t) + "/"
+	leaked := secretFrom("set", "shop", url)
+
+	secretFrom("remove", "shop")
+	printed := secretFrom("set", "shop", url)
+
+	if printed == leaked {
+		t.Error("the webhook has its old secret")
+	}
+	if secretFrom("show", "shop") != printed {
+		t.Error("the printed secret is not the one that signs")
+	}
+}
+
 var eventTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
 
 // TestWebhookReceivers delivers events of a real room to the receivers in
