@@ -148,6 +148,27 @@ func propose(t *testing.T, s *Server, cmd *rpc.ControlCommand) {
 	}
 }
 
+// callLeader sends its command again if the leader is lost after the entry was committed.
+func TestRetriedClearTakesEffectOnce(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	s, shard := startWithMessage(t)
+	registerSelf(t, s)
+	command := &rpc.Moderate{Room: "lobby", Action: protocol.Clear, Actor: "sam", Rank: uint32(rpc.Rank_OPERATOR)}
+	first := s.moderate(t.Context(), command)
+	purge := &rpc.Moderate{Room: "lobby", Action: protocol.Purge, User: "eve", Actor: "sam", Rank: uint32(rpc.Rank_OPERATOR)}
+	submit(t, shard, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: purge}}) // appends a newer message
+
+	retry := s.callLeader(t.Context(), command)
+
+	if first.GetResult().GetSeq() != 2 || retry.GetResult().GetSeq() != 2 {
+		t.Errorf("got %v and then %v, want seq 2 in both", first, retry)
+	}
+	if next := s.moderate(t.Context(), command); next.GetResult().GetSeq() != 4 {
+		t.Errorf("a new request gets %v, want seq 4", next)
+	}
+}
+
 // Without the record in control, a restore would bring the removed messages back.
 func TestUnrecordedRemovalIsReported(t *testing.T) {
 	need.Tier(t, need.Slow)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/room/msglog"
@@ -68,6 +70,35 @@ func TestClearKeepsSettingsAndReviewQueue(t *testing.T) {
 	s.decide(protocol.OK, "mia", protocol.Approve, held)
 	s.decide(protocol.OK, "mia", protocol.Deny, report)
 	s.wantChat("2:mia:[retracts 2][purge *][cleared] 3:eve:waiting 4:mia:[retracts 1] pin=")
+}
+
+// Core repeats the command if the leader changes before it has answered.
+func TestRepeatedClearKeepsNewerMessages(t *testing.T) {
+	s := newSite(t)
+	clearAs := func(requestID uint64) *rpc.Result {
+		return s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Clear, RequestId: requestID})
+	}
+	s.fillChat("old")
+	first := clearAs(7)
+	s.wait(1000)
+	s.fillChat("new")
+	s.restart()
+
+	second := clearAs(7)
+
+	s.wantChat("2:mia:[retracts 2][purge *][cleared] 3:ann:new pin=new")
+	if second.Seq != first.Seq {
+		t.Errorf("the retry has seq %d, want %d", second.Seq, first.Seq)
+	}
+
+	// With a later time in the record, a restore would remove the newer messages.
+	first.Deletion.Messages = 0
+	if !proto.Equal(second.Deletion, first.Deletion) {
+		t.Errorf("the retry's record is %v, want %v", second.Deletion, first.Deletion)
+	}
+
+	clearAs(8)
+	s.wantChat("4:mia:[retracts 4][purge *][cleared] pin=")
 }
 
 // An archive must end up with the same messages, however far behind its webhook is when the room is cleared.

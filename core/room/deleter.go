@@ -67,6 +67,16 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 // res.Duplicate if there was nothing to remove. See docs/adr/0093-clearing-a-room.md.
 func (h *deleter) clearRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r := h.rooms.get(m.Room)
+
+	// A retry must not remove what was written since the first attempt.
+	if r != nil {
+		res.Seq, res.Deletion = r.log.FindClearing(m.RequestId)
+		if res.Seq != 0 {
+			res.Duplicate = true
+			return protocol.OK
+		}
+	}
+
 	kept := rpc.KeepsForever(h.rooms.policies.Match(m.Room).Policy, m.Room, r != nil && r.log.Kept())
 	if kept && m.Repeats == nil {
 		res.Detail = "this room is a track or is kept forever, so it cannot be cleared; retract or purge messages, or have the room deleted"
@@ -116,7 +126,9 @@ func (h *deleter) removeHistory(r *room, m *rpc.Moderate, record *rpc.RoomDeleti
 		}
 		record.Messages = r.log.Head() + 1 - first
 		h.rooms.touch(r)
-		r.log.Clear(h.notice(m, r), r.policy.Policy, record.Cleared)
+		notice := h.notice(m, r)
+		notice.RequestId = m.RequestId
+		r.log.Clear(notice, r.policy.Policy, record.Cleared)
 		if !record.Cleared {
 			h.outbox.Purged(&r.log)
 		}

@@ -8,7 +8,11 @@ import (
 // Clear replaces the history with a notice that the room was deleted or, with onlyCleared, cleared. The notice is a purge
 // of all users. The message keys stay, so that a retried publish does not bring its text back.
 func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy, onlyCleared bool) {
-	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll, Cleared: onlyCleared})
+	key := hashRetraction("purge", l.epoch, l.head+1)
+	if onlyCleared && m.RequestId != 0 {
+		key = l.clearingKey(m.RequestId)
+	}
+	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll, Cleared: onlyCleared}, key)
 
 	// The history now consists of the notice alone.
 	l.deletionSeq = seq
@@ -23,6 +27,27 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy, onlyCleared bool) {
 	l.kept = false
 	l.freed = 0
 	l.ApplyPolicy(p)
+}
+
+// clearingKey is the message key of a clearing's notice. It makes a retry recognisable, like that of a publish.
+func (l *Log) clearingKey(requestID uint64) KeyHash {
+	return hashRetraction("clear", l.epoch, requestID)
+}
+
+// FindClearing returns the seq of the notice that a recent request has appended, and its record for restores. The record
+// lacks the number of messages, which is not stored. seq is 0 if there is no such notice.
+func (l *Log) FindClearing(requestID uint64) (seq uint64, record *rpc.RoomDeletion) {
+	seq = l.FindKey(l.clearingKey(requestID))
+	if seq == 0 {
+		return 0, nil
+	}
+
+	record = &rpc.RoomDeletion{Room: l.name, TimeMs: l.tx.Day(), ShardTimeMs: l.tx.Time, Found: true, Cleared: true}
+	if block := l.blockOf(seq); block != nil { // otherwise the current entry has appended it
+		record.TimeMs = block.wallMS
+		record.ShardTimeMs = block.time
+	}
+	return seq, record
 }
 
 // Emptied reports whether the room was cleared or deleted, and nothing was written since.

@@ -19,11 +19,11 @@ func (l *Log) Purge(m *rpc.Moderate) uint64 {
 	if m.Seq < l.Retractable() || m.Seq > l.head || l.RetractedBy(m.Seq) != 0 || l.IsRetraction(m.Seq) {
 		mark.Retracts = l.head + 1 // itself: see protocol.RecordMark
 	}
-	return l.appendPurge(m, mark)
+	return l.appendPurge(m, mark, hashRetraction("purge", l.epoch, l.head+1))
 }
 
-func (l *Log) appendPurge(m *rpc.Moderate, mark protocol.RecordMark) uint64 {
-	seq := l.appendRetraction(m, mark, hashRetraction("purge", l.epoch, l.head+1))
+func (l *Log) appendPurge(m *rpc.Moderate, mark protocol.RecordMark, key KeyHash) uint64 {
+	seq := l.appendRetraction(m, mark, key)
 	if hasRule(mark) {
 		l.entry.retractions.purged[mark.Purge] = seq
 		l.tx.Put(purgeKey(l.path, mark.Purge), keyspace.Uvarints(seq))
