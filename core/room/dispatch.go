@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/room/lanes"
+	"github.com/barrage-im/barrage/core/room/policy"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -127,16 +128,19 @@ func (s *Shard) applyRaiseLevel(body []byte) protocol.Code {
 	if raised {
 		s.logs.LevelRaised(s.rooms.allLogs)
 		s.rooms.wakeFeeds()
+		s.rooms.wakeOverRetention([]string{"*"})
 	}
 	return code
 }
 
 // applyPolicies replaces the policies, and wakes the rooms that must not wait for their next command to follow them.
 func (s *Shard) applyPolicies(body []byte) protocol.Code {
+	before := s.policies.All()
 	changed, code := s.policies.Set(body)
 	if changed {
 		s.rooms.wakeReleased()
 		s.rooms.wakeFeeds()
+		s.rooms.wakeOverRetention(policy.RetentionEdits(before, s.policies.All()))
 	}
 	return code
 }

@@ -1,6 +1,8 @@
 package room
 
 import (
+	"slices"
+
 	"github.com/barrage-im/barrage/core/room/container"
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/room/outbox"
@@ -158,6 +160,24 @@ func (g *registry) wakeFeeds() {
 	if g.tx.Level >= rpc.LevelModeration {
 		g.wake(func(l *msglog.Log) bool { return protocol.IsFeed(l.Name()) })
 	}
+}
+
+// wakeOverRetention makes the rooms due whose timers were set for a higher retention than they have now. It looks only
+// at those that match one of the patterns, because comparing all rooms with all policies can stop the log for seconds.
+func (g *registry) wakeOverRetention(patterns []string) {
+	if g.tx.Level < rpc.LevelIdleRetention || len(patterns) == 0 {
+		return
+	}
+
+	// endEntry sets the timers of the touched rooms anew, and must do so by the new policies.
+	for _, r := range g.touched {
+		g.touch(r)
+	}
+
+	g.wake(func(l *msglog.Log) bool {
+		affected := slices.ContainsFunc(patterns, func(pattern string) bool { return protocol.MatchPattern(pattern, l.Name()) })
+		return affected && l.TrimsBeforeDue(g.policies.Match(l.Name()).Policy)
+	})
 }
 
 // wakeOutdated makes the rooms due whose policy has changed since they were last touched.

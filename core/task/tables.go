@@ -62,10 +62,10 @@ func (d *Tables) Sync(shard *replica.Shard) {
 	d.reclaim(shard)
 }
 
-// reclaim applies a shorter retention to idle rooms too if the disk is nearly full. Otherwise they keep their messages
-// until they are used, which leaves time to correct a mistake.
+// reclaim applies a shorter retention to idle rooms too if the disk is nearly full. From rpc.LevelIdleRetention on, the
+// shard does that by itself.
 func (d *Tables) reclaim(shard *replica.Shard) {
-	if !shard.NearlyFull() || !shard.Allows(rpc.LevelDiskFull) {
+	if !shard.NearlyFull() || !shard.Allows(rpc.LevelDiskFull) || shard.Allows(rpc.LevelIdleRetention) {
 		return
 	}
 

@@ -79,6 +79,16 @@ func (l *Log) NextDue(p *rpc.Policy, deadline int64) int64 {
 	return txn.NextSecond(max(deadline, now))
 }
 
+// TrimsBeforeDue reports whether an effective policy removes messages before the log's next Maintain would.
+func (l *Log) TrimsBeforeDue(p *rpc.Policy) bool {
+	if l.first > l.head || !l.expires() {
+		return false
+	}
+
+	exceedsLimits := l.head+1-l.first > uint64(p.RetainMessages) || l.bytes > p.RetainBytes
+	return exceedsLimits || txn.NextSecond(l.frontTime+int64(p.RetainAgeMs)) < l.Due
+}
+
 // trim advances first as far as the retention requires and the budget allows. The rest stays in the room's backlog.
 // Readers skip both the trimmed messages and the backlog; sweep deletes the records. It returns the rest of the
 // budget.
