@@ -31,8 +31,13 @@ func TestRevokedTokensAreRefused(t *testing.T) {
 	bob, ann := dial(t, b.edge, "tcp"), dial(t, b.edge, "ws-json")
 	bob.call(connect(old))
 	ann.call(connect(aged("ann", time.Minute)))
-	if a := b.post("/v1/users/bob/disconnect", `{"revoke":true,"reason":"stolen"}`); a.status != 200 || a.body["revoked"] != true {
+	earliestEnd := time.Now().Add(rpc.RevokeFor).UnixMilli()
+	a := b.post("/v1/users/bob/disconnect", `{"revoke":true,"reason":"stolen"}`)
+	if a.status != 200 || a.body["revoked"] != true {
 		t.Fatalf("revoke: %v", a)
+	}
+	if until, _ := a.body["until_ms"].(float64); int64(until) < earliestEnd || int64(until) > time.Now().Add(rpc.RevokeFor).UnixMilli() {
+		t.Errorf("until_ms is %v, want 24 hours after the call", a.body["until_ms"])
 	}
 	if end := bob.closedWith(protocol.CloseTokenExpired); end.GetMessage() != "stolen" {
 		t.Errorf("bob was told %v", end)

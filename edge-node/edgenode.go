@@ -232,6 +232,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	cfg.fitPools(opts.Log)
 
 	e := &Edge{cfg: cfg, log: opts.Log, outage: &outage.Switch{}}
+	e.revoked.WarnTo(e.log)
 	defer func() {
 		if err != nil {
 			e.Close()

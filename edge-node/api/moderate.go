@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -79,15 +81,22 @@ type disconnectIn struct {
 type disconnected struct {
 	User    string `json:"user"`
 	Revoked bool   `json:"revoked,omitempty" doc:"the user needs a newly issued token"`
+	UntilMS int64  `json:"until_ms,omitempty" doc:"with revoke: the end of the revocation, in Unix milliseconds; tokens that expire later then work again, unless you repeat the call"`
 }
 
 func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, error) {
 	if err := rest.CheckMilliseconds("before_ms", in.BeforeMS); err != nil {
 		return nil, err
 	}
+
+	out := &disconnected{User: in.User, Revoked: in.Revoke}
+	if in.Revoke {
+		out.UntilMS = time.Now().Add(rpc.RevokeFor).UnixMilli() // core starts to count later, so it holds at least until then
+	}
+
 	err := a.backend.Disconnect(ctx, claimsOf(ctx), &rooms.Disconnect{User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS})
 	if err != nil {
 		return nil, err
 	}
-	return &disconnected{in.User, in.Revoke}, nil
+	return out, nil
 }

@@ -2,8 +2,11 @@ package auth
 
 import (
 	"cmp"
+	"log/slog"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
@@ -16,6 +19,9 @@ const issuedAtPrecision = time.Second
 // Revocations are the users that core has disconnected recently, and whose tokens may be
 // revoked. The zero value is ready to use.
 type Revocations struct {
+	log    *slog.Logger   // nil: no warnings
+	warned rate.Sometimes // limits the warnings
+
 	mu     sync.RWMutex // guards the fields below
 	byUser map[string]revocation
 	peak   shrink.Peak
@@ -27,6 +33,12 @@ type revocation struct {
 	made         int64     // when core recorded the disconnect, in ms by the control shard's clock
 	issuedBefore time.Time // tokens made before this are refused; zero: none are
 	until        time.Time // expires after this; by the steady clock
+}
+
+// WarnTo sets the log for warnings about tokens that outlive their revocation. Call it before the other methods.
+func (r *Revocations) WarnTo(log *slog.Logger) {
+	r.log = log
+	r.warned.Interval = logInterval
 }
 
 // covers reports whether d is already known: it is the disconnect that e records, or an earlier one of the same cluster.
@@ -96,7 +108,24 @@ func (r *Revocations) Refuses(claims *Claims) bool {
 	}
 
 	// Issued is rounded down to a second. A token from the second of the revocation may be the new one, so it is accepted.
-	return claims.Issued.IsZero() || !claims.Issued.Add(issuedAtPrecision).After(e.issuedBefore)
+	if !claims.Issued.IsZero() && claims.Issued.Add(issuedAtPrecision).After(e.issuedBefore) {
+		return false
+	}
+
+	r.warnIfOutlives(claims, e.until)
+	return true
+}
+
+// warnIfOutlives logs that a revoked token is still valid when its revocation ends.
+func (r *Revocations) warnIfOutlives(claims *Claims, until time.Time) {
+	outlives := claims.Expires.IsZero() || claims.Expires.After(until)
+	if !outlives || r.log == nil {
+		return
+	}
+	r.warned.Do(func() {
+		r.log.Warn("a revoked token will work again when its revocation ends; revoke it again before then, and issue tokens that last less than 24 hours",
+			"user", claims.User, "revoked_until", until)
+	})
 }
 
 // Check refuses the claims of a revoked token. The error has a close code that makes

@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,5 +53,31 @@ func TestDisconnectsOfARestoredCluster(t *testing.T) {
 	learn("restored", &rpc.Disconnect{Version: 2, MadeMs: 20, BeforeMs: now.UnixMilli()})
 	if !revocations.Refuses(&Claims{User: "eve", Issued: now.Add(-time.Minute)}) {
 		t.Error("the restored cluster's revocation is ignored")
+	}
+}
+
+func TestTokenThatOutlivesItsRevocationIsLogged(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		expires      time.Time
+		wantWarnings int
+	}{
+		"expires in time": {now.Add(time.Hour), 0},
+		"expires later":   {now.Add(2 * rpc.RevokeFor), 1},
+		"never expires":   {time.Time{}, 1},
+	} {
+		var log strings.Builder
+		var revocations Revocations
+		revocations.WarnTo(slog.New(slog.NewTextHandler(&log, nil)))
+		revocation := &rpc.Disconnect{User: "eve", Version: 1, BeforeMs: now.UnixMilli(), UntilMs: rpc.RevokeFor.Milliseconds()}
+		revocations.Learn("cluster", &rpc.Disconnects{Disconnects: []*rpc.Disconnect{revocation}}, now)
+
+		for range 3 {
+			revocations.Refuses(&Claims{User: "eve", Issued: now.Add(-time.Minute), Expires: c.expires})
+		}
+
+		if got := strings.Count(log.String(), "will work again"); got != c.wantWarnings {
+			t.Errorf("%s: got %d warnings, want %d", name, got, c.wantWarnings)
+		}
 	}
 }

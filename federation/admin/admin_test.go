@@ -274,7 +274,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 func TestDisconnectUser(t *testing.T) {
 	x := newTester(t)
 	code, _, response := x.request(t, "moderator", http.MethodPost, "/v1/users/bob/disconnect", `{"revoke":true,"reason":"stolen"}`)
-	if code != http.StatusOK || response["user"] != "bob" || response["revoked"] != true {
+	if code != http.StatusOK || response["user"] != "bob" || response["revoked"] != true || response["until_ms"] == nil {
 		t.Errorf("%d %v", code, response)
 	}
 }
