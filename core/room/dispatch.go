@@ -128,7 +128,6 @@ func (s *Shard) applyRaiseLevel(body []byte) protocol.Code {
 	if raised {
 		s.logs.LevelRaised(s.rooms.allLogs)
 		s.rooms.wakeFeeds()
-		s.rooms.wakeOverRetention([]string{"*"})
 	}
 	return code
 }

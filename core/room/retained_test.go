@@ -95,7 +95,7 @@ func TestLowerRetentionReachesRoomsOfTheSameEntry(t *testing.T) {
 	s.wantRetained(2)
 }
 
-// Replicas of the previous release leave idle rooms alone.
+// Replicas of the previous release leave idle rooms alone, and an upgrade by itself deletes nothing.
 func TestLowerRetentionWaitsForLevel(t *testing.T) {
 	s := fillIdleRooms(t, rpc.LevelIdleRetention-1)
 
@@ -105,5 +105,5 @@ func TestLowerRetentionWaitsForLevel(t *testing.T) {
 
 	s.must(s.now, fromLeader(raiseLevel(rpc.LevelIdleRetention)))
 	s.wait(100)
-	s.wantRetained(2)
+	s.wantRetained(5)
 }

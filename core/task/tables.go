@@ -62,10 +62,10 @@ func (d *Tables) Sync(shard *replica.Shard) {
 	d.reclaim(shard)
 }
 
-// reclaim applies a shorter retention to idle rooms too if the disk is nearly full. From rpc.LevelIdleRetention on, the
-// shard does that by itself.
+// reclaim wakes the idle rooms whose policy has changed, if the disk is nearly full. A retention that was lowered
+// before rpc.LevelIdleRetention has not reached them.
 func (d *Tables) reclaim(shard *replica.Shard) {
-	if !shard.NearlyFull() || !shard.Allows(rpc.LevelDiskFull) || shard.Allows(rpc.LevelIdleRetention) {
+	if !shard.NearlyFull() || !shard.Allows(rpc.LevelDiskFull) {
 		return
 	}
 
