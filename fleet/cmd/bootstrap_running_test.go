@@ -20,6 +20,7 @@ func TestBootstrapOnRunningFleet(t *testing.T) {
 
 	testWaitsForCauseInsteadOfQueuedPart(t, s)
 	testWaitsForControllersOwnView(t, s)
+	testDistrustsReportAfterLostAccess(t, s)
 	testPublicCertificate(t, s)
 	testKeepsKeysAndSecrets(t, s)
 	testReplacesCredentialsWhileClusterIsDown(t, s)
@@ -57,6 +58,25 @@ func testWaitsForControllersOwnView(t *testing.T, s *site) {
 
 	s.interruptAt = ""
 	wantText(t, s.mustBootstrap(), "give the controller access to us-1 at", "and restart it")
+}
+
+func testDistrustsReportAfterLostAccess(t *testing.T, s *site) {
+	s.interruptAt = "the controller has not read its new addresses"
+	defer func() { s.interruptAt = "" }()
+
+	// Without either Secret, nothing shows which address the leader has used.
+	for pod, secret := range map[string]string{
+		"before-new-token":      "us-1/barrage/secrets/controller-token",
+		"before-new-kubeconfig": "eu-1/barrage/secrets/controller-kubeconfig",
+	} {
+		s.stopController()
+		s.addLeader(pod, `{"leader": "`+pod+`", "source": "1", "reachable": ["eu-1", "us-1", "ap-1"]}`)
+		s.change(func() { delete(s.objects, secret) })
+
+		_, err := s.bootstrap("--api-server", "us-1="+s.api+"/ap-1", "--yes")
+		wantError(t, err, "interrupted")
+		s.change(func() { wantEqual(t, pod+" is deleted", s.objects["eu-1/barrage/pods/"+pod] == nil, true) })
+	}
 }
 
 func testPublicCertificate(t *testing.T, s *site) {

@@ -17,7 +17,7 @@ type grant struct {
 	home            *cluster
 	config          *access.Kubeconfig
 	missingClusters clusters // those whose token or address the controller lacks
-	changesAddress  bool     // of a cluster whose token the controller has
+	replacesAccess  bool     // to a cluster that the controller may have reached
 	hasStalePods    bool     // an earlier run has changed an address, and ended before the restart
 }
 
@@ -36,6 +36,12 @@ func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *g
 		g.hasStalePods = slices.ContainsFunc(running, func(name string) bool { return slices.Contains(g.config.StalePods, name) })
 	}
 
+	lease, err := g.home.retrying.ControllerLease(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", g.home.Name, err)
+	}
+	hasLed := !lease.Renewed.IsZero()
+
 	for _, c := range all {
 		if c == g.home {
 			continue
@@ -53,7 +59,11 @@ func newGrant(ctx context.Context, o Options, f *spec.Fleet, all clusters) (g *g
 			return nil, fmt.Errorf("the controller cannot reach %s as you do, because %s; give the address for pods with --api-server %[1]s=https://HOST:PORT", c.Name, why)
 		}
 		g.missingClusters = append(g.missingClusters, c)
-		g.changesAddress = g.changesAddress || server != ""
+
+		// If the token or the kubeconfig has been deleted, the earlier address is unknown, but a controller may still report on it.
+		if server != "" || hasLed && c.hasStarted {
+			g.replacesAccess = true
+		}
 	}
 	return g, nil
 }
@@ -73,7 +83,7 @@ func (g *grant) plan(p *Plan) {
 	}
 
 	text := "give the controller access to " + cmp.Or(joinNames(targets), "its cluster")
-	if g.changesAddress || g.hasStalePods {
+	if g.replacesAccess || g.hasStalePods {
 		text += ", and restart it"
 	}
 	p.stepf(func(ctx context.Context) error { return g.apply(ctx, p.wait) }, "%s: %s", g.home.Name, text)
@@ -105,7 +115,7 @@ func (g *grant) apply(ctx context.Context, w *waiter) (err error) {
 		return fmt.Errorf("%s: %w", g.home.Name, err)
 	}
 
-	if g.changesAddress {
+	if g.replacesAccess {
 		if g.config.StalePods, err = g.home.controllerPodNames(ctx); err != nil {
 			return err
 		}
