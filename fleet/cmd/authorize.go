@@ -47,6 +47,7 @@ func authorize(ctx context.Context, call *cli.Call, o *authorizeFlags) error {
 			continue
 		}
 
+		earlierAddress := config.AddressForPods(c.Context)
 		admin, err := o.admin(ctx, f, c.Name)
 		if err == nil {
 			err = config.Add(ctx, admin, c.Context)
@@ -57,7 +58,10 @@ func authorize(ctx context.Context, call *cli.Call, o *authorizeFlags) error {
 		}
 		added = append(added, c.Name)
 
-		if why := access.OnlyFromHere(admin); why != "" {
+		switch why := access.OnlyFromHere(admin); {
+		case why != "" && earlierAddress != "":
+			call.Warnf("the controller keeps the address %s for %s, because %s; to change it, run barrage fleet bootstrap with --api-server", earlierAddress, c.Name, why)
+		case why != "":
 			call.Warnf("the controller will not reach %s, because %s; run barrage fleet bootstrap with --api-server %[1]s=https://HOST:PORT", c.Name, why)
 		}
 	}

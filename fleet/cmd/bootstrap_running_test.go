@@ -2,7 +2,9 @@ package cmd
 
 import (
 	"crypto/tls"
+	"encoding/base64"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +23,7 @@ func TestBootstrapOnRunningFleet(t *testing.T) {
 	testWaitsForCauseInsteadOfQueuedPart(t, s)
 	testWaitsForControllersOwnView(t, s)
 	testDistrustsReportAfterLostAccess(t, s)
+	testAuthorizeKeepsAddressForPods(t, s)
 	testPublicCertificate(t, s)
 	testKeepsKeysAndSecrets(t, s)
 	testReplacesCredentialsWhileClusterIsDown(t, s)
@@ -77,6 +80,22 @@ func testDistrustsReportAfterLostAccess(t *testing.T, s *site) {
 		wantError(t, err, "interrupted")
 		s.change(func() { wantEqual(t, pod+" is deleted", s.objects["eu-1/barrage/pods/"+pod] == nil, true) })
 	}
+}
+
+func testAuthorizeKeepsAddressForPods(t *testing.T, s *site) {
+	// The user's own addresses are local, as with a tunnel. No controller runs, so nothing connects to this one.
+	const forPods = "https://k8s.us.test:6443"
+	s.stopController()
+	s.change(func() {
+		config := strings.Replace(s.entry("eu-1/barrage/secrets/controller-kubeconfig", "kubeconfig"), "token-of-us-1", "old-token", 1)
+		config = regexp.MustCompile(`server: \S+\n  name: us-1`).ReplaceAllString(config, "server: "+forPods+"\n  name: us-1")
+		s.objects["eu-1/barrage/secrets/controller-kubeconfig"]["data"] = fields{"kubeconfig": base64.StdEncoding.EncodeToString([]byte(config))}
+	})
+
+	must(t, "authorize", s.file, "--kubeconfig", s.kubeconfig)
+	wantText(t, s.secret("eu-1/barrage/controller-kubeconfig", "kubeconfig"), forPods, "token-of-us-1")
+
+	s.mustBootstrap()
 }
 
 func testPublicCertificate(t *testing.T, s *site) {

@@ -41,7 +41,7 @@ const (
 // A Kubeconfig is the controller's kubeconfig. It keeps earlier contexts, because a cluster
 // may be unreachable for now, or may still have to be removed.
 type Kubeconfig struct {
-	// StalePods are the controllers that were running when an address last changed. They may report a cluster
+	// StalePods are the controllers that were running when an address or token last changed. They may report a cluster
 	// that they have reached under the old one. They are saved with the address, so no interruption loses them.
 	StalePods []string
 
@@ -108,8 +108,28 @@ func (k *Kubeconfig) Add(ctx context.Context, admin *rest.Config, kubeContext st
 	if proxy := proxyOf(admin); proxy != nil && proxy.User == nil && !isLoopback(proxy) {
 		cluster.ProxyURL = proxy.String()
 	}
+
+	// A way that works only on this machine must not replace one that pods can use.
+	if OnlyFromHere(admin) != "" && k.AddressForPods(kubeContext) != "" {
+		earlier := k.config.Clusters[kubeContext]
+		cluster.Server = earlier.Server
+		cluster.ProxyURL = earlier.ProxyURL
+	}
+
 	k.set(kubeContext, cluster, &api.AuthInfo{Token: token})
 	return nil
+}
+
+// AddressForPods returns the address in a context. It is empty if there is none, or if it is a local one.
+func (k *Kubeconfig) AddressForPods(kubeContext string) string {
+	cluster := k.config.Clusters[kubeContext]
+	if cluster == nil {
+		return ""
+	}
+	if server, err := url.Parse(cluster.Server); err != nil || isLoopback(server) {
+		return ""
+	}
+	return cluster.Server
 }
 
 // SetServer gives a context that has been added another address, without a proxy.
