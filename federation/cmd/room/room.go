@@ -280,6 +280,10 @@ func history(ctx context.Context, c operator.Call, o *historyOptions) error {
 
 	h, err := service.ReadHistory(ctx, c.Core, room, o.From, since, o.Limit)
 	if errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
+		// A feed is created when it is first used, so even a busy room may have none.
+		if protocol.IsFeed(room) {
+			return protocol.Errorf(protocol.NotFound, "the moderation feed %s has no entries: nothing was blocked, held or flagged lately, or the room's name is wrong", room)
+		}
 		return protocol.Errorf(protocol.NotFound, "there is no room %s; see barrage room list", room)
 	}
 	if err != nil {

@@ -55,6 +55,9 @@ func (o *operator) ShowRoom(_ context.Context, r *rpc.HeadRequest) (*rpc.RoomDet
 }
 
 func (o *operator) RoomHistory(_ context.Context, r *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
+	if r.GetRoom() != "lobby" {
+		return &rpc.HistoryPage{Code: uint32(protocol.NotFound)}, nil
+	}
 	if !r.GetReverse() && r.GetFrom() > 3 {
 		return &rpc.HistoryPage{Code: uint32(protocol.Future), First: 1, Head: 3}, nil
 	}
@@ -193,6 +196,20 @@ func TestHistoryIsPrintable(t *testing.T) {
 	}
 	if strings.Contains(out, "\x1b") || strings.Count(out, "\n") != 4 || !strings.Contains(out, `日本語\nline`) {
 		t.Errorf("got %q", out)
+	}
+}
+
+// A moderation feed does not exist until it is used, which must not look like a mistyped name.
+func TestHistoryOfMissingRoom(t *testing.T) {
+	flags := operatortest.Serve(t, &operator{})
+	for name, want := range map[string]string{
+		"attic":     "there is no room attic",
+		"mod:lobby": "the moderation feed mod:lobby has no entries",
+	} {
+		_, err := run(t, flags, "history", name)
+		if !errors.Is(err, &protocol.Error{Code: protocol.NotFound}) || !strings.Contains(err.Error(), want) {
+			t.Errorf("history %s: got %v, want not_found with %q", name, err, want)
+		}
 	}
 }
 
