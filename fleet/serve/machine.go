@@ -156,7 +156,7 @@ func (c Config) machine() (machine, error) {
 	case c.imports() && m.Stage == stageDone && m.hasCoreData() && m.Import == fresh.Import:
 		// A container repeats its command line at every start. See parts.warnings.
 	case c.imports() && m.Stage != stageImporting && (m.hasCoreData() || m.Role == pki.Edge):
-		return m, fmt.Errorf("%s already has data; remove adopt and restore, or move %s away to replace the data", m.dir, m.path(coreDir))
+		return m, fmt.Errorf("%s already has data; start without --adopt and --restore, or move %s away to replace the data", m.dir, m.path(coreDir))
 	case c.imports():
 		m.Stage = stageImporting
 		m.Peers = nil
