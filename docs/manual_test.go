@@ -42,7 +42,7 @@ func TestGuidesEndWithNextStep(t *testing.T) {
 }
 
 func TestPagesDescribeCurrentRelease(t *testing.T) {
-	version := regexp.MustCompile(`(?i)\blevel(?:\]\([^)]*\))?\s\d\b|\b(?:release|version|than|of|in)\s0\.[1-9]\d*\.\d+\b`)
+	version := regexp.MustCompile(`(?i)\blevel(?:\]\([^)]*\))?\s\d\b|\b(?:release|version|than|of|in|to)\s0\.[1-9]\d*\.\d+\b`)
 	for _, page := range pagesIn(t, "guide", "reference", "runbooks") {
 		if page == "guide/upgrading.md" {
 			continue
