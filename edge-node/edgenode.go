@@ -54,6 +54,9 @@ type Options struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Page responds to HTTP requests other than those for WebSocket, tracks and the SDK; nil: 404.
 	Page http.Handler
+	// CheckHost is called with the Host header of every request on the clients' HTTP ports. If it returns an error, the
+	// request is refused with that text. nil: all hosts are served.
+	CheckHost func(host string) error
 	// PageAPI serves the API for applications' servers beside Page, as well as on
 	// Config.Listen.API.
 	PageAPI  bool

@@ -299,11 +299,17 @@ func (l *listeners) open(e *Edge, opts Options) error {
 		l.shared.Configure(l.server, l.apiServer)
 		l.server.Handler = besidePage(l.shared.ForClients(l.server.Handler), l.shared.ForAPI(e.api))
 	}
+	if opts.CheckHost != nil {
+		l.server.Handler = forAllowedHosts(opts.CheckHost, l.server.Handler)
+	}
 	l.server.Handler = reportPanics(l.server.Handler, e.rooms.ReportPanic)
 	l.apiServer.Handler = reportPanics(l.apiServer.Handler, e.rooms.ReportPanic)
 
 	for _, listener := range l.web {
-		ln := l.ws.Listener(listener.web)
+		ln := listener.web
+		if opts.CheckHost == nil { // the shortcut for WebSocket handshakes would bypass the check
+			ln = l.ws.Listener(ln)
+		}
 		if l.shared != nil {
 			ln = l.shared.Listener(ln)
 		}

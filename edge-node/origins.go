@@ -26,6 +26,17 @@ func (c Config) webSocketOrigins() []string {
 	return append(slices.Clone(c.Listen.Origins), transport.SameHost)
 }
 
+// forAllowedHosts refuses the requests whose Host header does not pass check.
+func forAllowedHosts(check func(host string) error, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := check(r.Host); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // logRejected returns a transport.Options.Rejected that logs each reason at most once a minute.
 // The limits are separate, so that scanners' invalid requests cannot hide a missing origin.
 func logRejected(log *slog.Logger, client func(*http.Request) netip.AddrPort) func(string, *http.Request) {

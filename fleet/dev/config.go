@@ -21,6 +21,7 @@ type Config struct {
 	TCP     string        `yaml:"tcp" value:"HOST:PORT" help:"address for raw TCP; with regions, the address of the first one"`
 	QUIC    string        `yaml:"quic" value:"HOST:PORT" help:"address (UDP) for QUIC and WebTransport, with its own certificate; with regions, the address of the first one; empty: no QUIC"`
 	Access  config.Secret `yaml:"access_token" help:"token that visitors need; the printed address contains it. Empty: no token if only this machine can connect, otherwise a new one"`
+	Hosts   []string      `yaml:"hosts" value:"NAME,..." help:"public host names under which the server may be reached without an access token, such as chat.example.com or *.example.com"`
 	Regions []string      `yaml:"regions" help:"regions to simulate, such as eu,us,ap: a core node and an edge in each"`
 	Demo    bool          `yaml:"demo" help:"simulate the regions eu, us and ap with sample viewers and predictors, and let visitors take a region down; data that was created without it continues without it"`
 	Delay   time.Duration `yaml:"delay" help:"one-way delay between two regions; a round trip takes twice as long"`
@@ -85,6 +86,11 @@ func (c Config) Validate() error {
 	}
 	if access := c.Access.Reveal(); access != "" && !accessToken.MatchString(access) {
 		errs = append(errs, fmt.Errorf("--access-token: use %d to %d letters, digits, dots, dashes and underscores: it becomes part of a URL", minAccessLen, maxAccessLen))
+	}
+	for _, host := range c.Hosts {
+		if !hostPattern.MatchString(host) {
+			errs = append(errs, fmt.Errorf("--hosts %q: want a name without a scheme or port, such as chat.example.com or *.example.com", host))
+		}
 	}
 
 	if len(c.Regions) > maxRegions {

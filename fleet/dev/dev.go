@@ -47,6 +47,9 @@ func Command() *cli.Command {
 			if len(cfg.Regions) < 2 {
 				c.Ignoref([]string{"delay"}, "without --regions")
 			}
+			if cfg.needsAccessToken() {
+				c.Ignoref([]string{"hosts"}, "with an access token, which allows any host name")
+			}
 			return Run(ctx, avoidBusyPorts(ctx, *cfg, c.Origins, remarks), c.Out, c.Err)
 		}),
 		Commands: []*cli.Command{

@@ -278,6 +278,9 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	opts := edgenode.Options{
 		Credentials: credentials, Dial: f.wan.dialer(s.region), Page: regionPage.handler(), Log: f.log.With("edge", name),
 	}
+	if cfg.Anonymous {
+		opts.CheckHost = newHostCheck(f.cfg.Hosts, opts.Log).check
+	}
 	if f.demo != nil {
 		opts.Registry = f.demo.edges[s.region].Registry()
 	}

@@ -157,7 +157,7 @@ func TestPageLearnsWhereItIs(t *testing.T) {
 	host := launch(t).hosts()[0]
 	_, port, _ := strings.Cut(host, ":")
 	for requested, want := range map[string]string{
-		host: "//" + host + "/", "localhost:9000": "//localhost:" + port + "/", "chat.example": "//chat.example:" + port + "/", "[::1]": "//[::1]:" + port + "/",
+		host: "//" + host + "/", "localhost:9000": "//localhost:" + port + "/", "chat.test": "//chat.test:" + port + "/", "[::1]": "//[::1]:" + port + "/",
 	} {
 		_, body := request(t, http.MethodGet, "http://"+host+"/dev/info", "Host", requested)
 		var got info
