@@ -2,6 +2,7 @@ package dev
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -99,5 +100,47 @@ func TestDrillsDisturbTheLinkBetweenTwoRegions(t *testing.T) {
 			t.Errorf("%v: %v; the longest wait should be %.0f ms or more\n%s", k.args, err, k.minWait, &out)
 		}
 		t.Logf("%v: the longest wait was %.0f ms", k.args, r.Recovery)
+	}
+}
+
+// onText is the output of a command. It calls do when a line contains text.
+type onText struct {
+	text string
+	do   func()
+}
+
+func (o onText) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(o.text)) {
+		o.do()
+	}
+	return len(line), nil
+}
+
+func TestInterruptedDrill(t *testing.T) {
+	need.Tier(t, need.Slow)
+	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
+	operator := dev.shell(t)
+	for _, region := range []string{"eu", "us", "ap"} {
+		await.True(t, "core knows the edge of "+region, func() bool { return len(operator.show(region).Edges) > 0 })
+	}
+	interrupt := func(when string, args ...string) error {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		return drill.Command().Run(ctx, slices.Concat(args, operator.flags, []string{"--for", "2m"}), onText{when, cancel}, io.Discard)
+	}
+
+	// Core refuses a drill while another one runs, so each step also proves that the previous one has left none.
+	for _, step := range []struct {
+		when string
+		args []string
+		want string
+	}{
+		{"clients exchange messages", []string{"partition", "us", "ap"}, "interrupted before the outage"},
+		{"take 300ms longer", []string{"slow", "us", "ap"}, "the link between us and ap is restored"},
+		{"leaves the network", []string{"edge", "edge-ap"}, "edge edge-ap is off the network, so it cannot be told to return; the outage ends by itself in"},
+	} {
+		if err := interrupt(step.when, step.args...); err == nil || !strings.Contains(err.Error(), step.want) {
+			t.Errorf("%v: got %v, want %q", step.args, err, step.want)
+		}
 	}
 }

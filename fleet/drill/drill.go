@@ -171,7 +171,7 @@ const about = `
 The outage is real, and ends by itself after --for. Meanwhile, test clients in every region
 exchange messages in a room of their own. The exit code is 1 if a message was lost, duplicated
 or reordered, an application would have seen an error, a client waited longer than --recovery,
-or the outage affected none of the clients.`
+or the outage affected none of the clients. Ctrl-C ends a partition or a slow link early.`
 
 func start(ctx context.Context, c *cli.Call, d *drill) error {
 	d.call = c
@@ -224,13 +224,25 @@ func (d *drill) run(ctx context.Context) error {
 
 	clientsCtx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	interrupted := errors.New("interrupted before the outage began")
 	account, err := soak.Run(clientsCtx, cfg, func() {
-		if err := d.startOutage(clientsCtx); err != nil {
+		if !d.warmUp(ctx) {
+			return
+		}
+		if err := d.startOutage(ctx); err != nil {
+			interrupted = fmt.Errorf("interrupted: %w", err)
 			stop(err)
+			return
+		}
+
+		// This cannot wait until Run returns, because the clients first finish messages that the outage may hold up.
+		interrupted = errors.New("interrupted after the outage had ended")
+		if !sleep(ctx, d.timeLeft()) {
+			interrupted = fmt.Errorf("interrupted; %s", d.endOutage(ctx))
 		}
 	})
 	if ctx.Err() != nil {
-		return errors.New("interrupted; the processes return to the network by themselves")
+		return interrupted
 	}
 	if err != nil {
 		return fmt.Errorf("the drill's clients failed: %w; if they cannot connect to the edges, name a private CA with --ca, other URLs with --edges, or a key that they accept with --token-key", err)
@@ -317,15 +329,17 @@ func (d *drill) checkNames(state *rpc.ControlState) error {
 	return nil
 }
 
-// startOutage starts the outage after the clients have exchanged messages for a while.
-func (d *drill) startOutage(ctx context.Context) error {
+// warmUp lets the clients exchange messages for a while. It returns false if ctx ends first.
+func (d *drill) warmUp(ctx context.Context) bool {
 	d.logf("%d clients exchange messages in %s, and as many only read", d.Clients*len(d.urls), strings.Join(d.regions, ", "))
 	d.record.note(time.Now(), fmt.Sprintf("%d test clients publish, and as many only read", d.Clients*len(d.urls)))
-	if !sleep(ctx, beforeOutage) {
-		return nil
-	}
+	return sleep(ctx, beforeOutage)
+}
 
-	requestCtx, cancel := context.WithTimeout(ctx, d.Timeout)
+// startOutage asks core to begin the outage.
+func (d *drill) startOutage(ctx context.Context) error {
+	// Even after an interruption, we must learn whether there is an outage to end.
+	requestCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.Timeout)
 	defer cancel()
 	id, err := service.StartDrill(requestCtx, d.rpc, service.Drill{
 		Part: d.part, Name: d.name, Other: d.other, ForMS: uint32(d.For.Milliseconds()), DelayMS: uint32(d.Delay.Milliseconds()), Reason: d.Reason,
@@ -346,6 +360,21 @@ func (d *drill) startOutage(ctx context.Context) error {
 		d.logf("%s %s leaves the network for %v, and returns by itself", d.part, name, human.Duration(d.For))
 	}
 	return nil
+}
+
+// timeLeft returns how long it takes until the outage ends by itself.
+func (d *drill) timeLeft() time.Duration { return time.Until(d.record.outageStart.Add(d.For)) }
+
+// endOutage tries to end the outage early, after ctx has ended. It returns the outcome, for the user.
+func (d *drill) endOutage(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.Timeout)
+	defer cancel()
+
+	if err := service.EndDrill(ctx, d.rpc, service.Drill{Part: d.part, Name: d.name, Other: d.other}); err != nil {
+		left := max(d.timeLeft(), 0).Round(time.Second)
+		return fmt.Sprintf("%s; the outage ends by itself in %s", rpc.Detail(err), human.Duration(left))
+	}
+	return fmt.Sprintf("the link between %s and %s is restored", operator.Printable(d.name), operator.Printable(d.other))
 }
 
 // awaitNodes waits until every node responds again.
