@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -52,8 +53,14 @@ type roomDeleter struct {
 // command. One for a room that does not exist is recorded too, because a backup may still have that room.
 func (d roomDeleter) run(ctx context.Context) *rpc.ModerateResponse {
 	ctx = context.WithoutCancel(ctx) // a caller that disconnects must not leave a deletion unrecorded
-	if err := rpc.ActionFeature(d.command.GetAction()).Require(d.s.shards.Control().Level()); err != nil {
+	level := d.s.shards.Control().Level()
+	if err := rpc.ActionFeature(d.command.GetAction()).Require(level); err != nil {
 		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message)
+	}
+
+	// The id lets the shard recognise the retries of callLeader. Older replicas do not know the field.
+	if level >= rpc.LevelDeleteOnce {
+		d.command.RequestId = max(rand.Uint64(), 1)
 	}
 
 	room := d.applyTo(ctx, d.command.GetRoom())

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -33,20 +34,26 @@ func startWithMessage(t *testing.T) (*Server, *replica.Shard) {
 	await.True(t, "the shard has a route and a leader", func() bool { return s.shards.OfRoom("lobby") != nil && shard.IsLeader() })
 	submit(t, shard, &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.Level}}})
 
-	publish := &rpc.Publish{Room: "lobby", User: "ann", Key: "k", Body: protocol.AppendBody(nil, "ann", "", "", "hello", nil)}
+	publishThrough(t, shard, 1)
+	if info, code := infoIn(shard, "lobby"); info.Head != 1 {
+		t.Fatalf("the message was not stored: %v", code)
+	}
+	return s, shard
+}
+
+// publishThrough publishes a message in the room lobby, as the first one of an edge.
+func publishThrough(t *testing.T, shard *replica.Shard, edge uint64) {
+	t.Helper()
+	publish := &rpc.Publish{Room: "lobby", User: "ann", Key: strconv.FormatUint(edge, 10), Body: protocol.AppendBody(nil, "ann", "", "", "hello", nil)}
 	commands := rpc.PackCommands(
 		keyspace.Encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{}}}),
 		keyspace.Encode(&rpc.Command{Op: &rpc.Command_Publish{Publish: publish}}),
 	)
 	applied := make(chan error, 1)
-	shard.Submit(room.AppendSection(nil, 1, 1, 1, commands), func(_ int, _ any, err error) { applied <- err })
+	shard.Submit(room.AppendSection(nil, edge, 1, 1, commands), func(_ int, _ any, err error) { applied <- err })
 	if err := <-applied; err != nil {
 		t.Fatal(err)
 	}
-	if info, code := infoIn(shard, "lobby"); info.Head != 1 {
-		t.Fatalf("the message was not stored: %v", code)
-	}
-	return s, shard
 }
 
 func submit(t *testing.T, shard *replica.Shard, cmd *rpc.Command) {
@@ -166,6 +173,28 @@ func TestRetriedClearTakesEffectOnce(t *testing.T) {
 	}
 	if next := s.moderate(t.Context(), command); next.GetResult().GetSeq() != 4 {
 		t.Errorf("a new request gets %v, want seq 4", next)
+	}
+}
+
+func TestRetriedDeletionTakesEffectOnce(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	s, shard := startWithMessage(t)
+	registerSelf(t, s)
+	command := &rpc.Moderate{Room: "lobby", Action: rpc.ActionDeleteRoom, Actor: "sam", Rank: uint32(rpc.Rank_OPERATOR)}
+	first := roomDeleter{s: s, command: command, done: "deleted"}.run(t.Context())
+	if got := first.GetResult().GetDeletion().GetMessages(); got != 1 {
+		t.Fatalf("the first attempt has deleted %d messages, want 1: %v", got, first)
+	}
+	publishThrough(t, shard, 2)
+
+	retry := s.callLeader(t.Context(), command)
+
+	if !retry.GetResult().GetDuplicate() {
+		t.Errorf("the retry gets %v, want a duplicate", retry)
+	}
+	if next := s.deleteRoom(t.Context(), &rpc.DeleteRoomRequest{Room: "lobby"}, "sam", rpc.Rank_OPERATOR); next.GetMessages() != 1 {
+		t.Errorf("a new request gets %v, want 1 deleted message", next)
 	}
 }
 

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -68,7 +67,6 @@ func (c coreService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Mo
 // moderate has the room's leader carry out a moderation, and then updates the room's moderation feed.
 func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
 	if m.GetAction() == protocol.Clear {
-		m.RequestId = max(rand.Uint64(), 1) // so that the shard recognises the retries of callLeader
 		return roomDeleter{s: s, command: m, done: "cleared"}.run(ctx)
 	}
 

@@ -38,11 +38,22 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return protocol.Expired
 	}
 
-	deletion := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room)}
-	deletion.KeepsLocks = m.Rank != uint32(rpc.Rank_OPERATOR) || m.Repeats.GetKeepsLocks()
+	r := h.rooms.get(m.Room)
+	keepsLocks := m.Rank != uint32(rpc.Rank_OPERATOR) || m.Repeats.GetKeepsLocks()
 
+	// A retry must not remove what was written since the first attempt.
+	if r != nil {
+		if _, first := r.log.FindNotice(m.RequestId, false); first != nil {
+			first.KeepsLocks = keepsLocks
+			res.Deletion = first
+			res.Duplicate = true
+			return protocol.OK
+		}
+	}
+
+	deletion := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room), KeepsLocks: keepsLocks}
 	hadHistory := false
-	if r := h.rooms.get(m.Room); r != nil && !r.log.Deleted() {
+	if r != nil && !r.log.Deleted() {
 		var code protocol.Code
 		hadHistory, code = h.removeHistory(r, m, deletion, res)
 		if code != protocol.OK {
@@ -70,7 +81,7 @@ func (h *deleter) clearRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 
 	// A retry must not remove what was written since the first attempt.
 	if r != nil {
-		res.Seq, res.Deletion = r.log.FindClearing(m.RequestId)
+		res.Seq, res.Deletion = r.log.FindNotice(m.RequestId, true)
 		if res.Seq != 0 {
 			res.Duplicate = true
 			return protocol.OK

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
@@ -98,6 +100,49 @@ func TestDeletedTrackCanBeUsedAgain(t *testing.T) {
 	s.importAll(2, func(i int) uint32 { return uint32(i) }, "new")
 	s.wait(3 * wallMS)
 	s.wantTrack("[new0 new1] [] pin=")
+}
+
+// Core repeats the command if the leader changes before it has answered.
+func TestRepeatedDeletionKeepsNewerContent(t *testing.T) {
+	for name, rank := range map[string]rpc.Rank{"operator": rpc.Rank_OPERATOR, "back end": rpc.Rank_BACK_END} {
+		t.Run(name, func(t *testing.T) {
+			s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
+			deleteAs := func(requestID uint64) *rpc.RoomDeletion {
+				return s.do(protocol.OK, "shop", rank, &rpc.Moderate{Action: rpc.ActionDeleteRoom, RequestId: requestID}).Deletion
+			}
+			s.fillTrack("old")
+			first := deleteAs(7)
+			s.wait(1000)
+			s.fillTrack("new")
+			s.restart()
+
+			second := deleteAs(7)
+
+			s.wantTrack("[new] [new] pin=new")
+
+			// With a later time in the record, a restore would remove the newer messages.
+			first.Messages = 0
+			if !proto.Equal(second, first) {
+				t.Errorf("the retry's record is %v, want %v", second, first)
+			}
+
+			deleteAs(8)
+			s.wantTrack("[] [] pin=")
+		})
+	}
+}
+
+// Replicas of the previous release ignore the id, and all replicas must store the same.
+func TestDeletionIgnoresRequestIDBelowItsLevel(t *testing.T) {
+	s := &site{replica: newReplica(), t: t, now: 1000}
+	s.must(s.now, fromLeader(raiseLevel(rpc.LevelDeleteOnce-1)))
+	s.setPolicy(&rpc.Policy{Track: rpc.TrackOn})
+
+	for _, text := range []string{"old", "new"} {
+		s.fillTrack(text)
+		s.do(protocol.OK, "shop", rpc.Rank_BACK_END, &rpc.Moderate{Action: rpc.ActionDeleteRoom, RequestId: 7})
+		s.wantTrack("[] [] pin=")
+	}
 }
 
 func TestRejectedDeletionChangesNothing(t *testing.T) {

@@ -909,7 +909,7 @@ type Moderate struct {
 	TargetChecked  bool          `protobuf:"varint,23,opt,name=target_checked,json=targetChecked,proto3" json:"target_checked,omitempty"`      // the edge has compared the ranks of user's connections, which are newer than its last message
 	Application    string        `protobuf:"bytes,30,opt,name=application,proto3" json:"application,omitempty"`                                // the prefix of the actor's issuer; each has its own part of the audit log
 	// From level 5 on:
-	RequestId     uint64 `protobuf:"varint,24,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // clear: the same in all attempts, so that only one takes effect. Core sets it; 0: none
+	RequestId     uint64 `protobuf:"varint,24,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // clear and delete_room: the same in all attempts, so that only one takes effect. Core sets it; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -9,8 +9,8 @@ import (
 // of all users. The message keys stay, so that a retried publish does not bring its text back.
 func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy, onlyCleared bool) {
 	key := hashRetraction("purge", l.epoch, l.head+1)
-	if onlyCleared && m.RequestId != 0 {
-		key = l.clearingKey(m.RequestId)
+	if m.RequestId != 0 && (onlyCleared || l.tx.Level >= rpc.LevelDeleteOnce) {
+		key = l.noticeKey(m.RequestId, onlyCleared)
 	}
 	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll, Cleared: onlyCleared}, key)
 
@@ -29,20 +29,24 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy, onlyCleared bool) {
 	l.ApplyPolicy(p)
 }
 
-// clearingKey is the message key of a clearing's notice. It makes a retry recognisable, like that of a publish.
-func (l *Log) clearingKey(requestID uint64) KeyHash {
-	return hashRetraction("clear", l.epoch, requestID)
+// noticeKey is the message key of the notice of a deletion or a clearing. It makes a retry recognisable, like that of a
+// publish.
+func (l *Log) noticeKey(requestID uint64, onlyCleared bool) KeyHash {
+	if onlyCleared {
+		return hashRetraction("clear", l.epoch, requestID)
+	}
+	return hashRetraction("delete", l.epoch, requestID)
 }
 
-// FindClearing returns the seq of the notice that a recent request has appended, and its record for restores. The record
+// FindNotice returns the seq of the notice that a recent request has appended, and its record for restores. The record
 // lacks the number of messages, which is not stored. seq is 0 if there is no such notice.
-func (l *Log) FindClearing(requestID uint64) (seq uint64, record *rpc.RoomDeletion) {
-	seq = l.FindKey(l.clearingKey(requestID))
+func (l *Log) FindNotice(requestID uint64, onlyCleared bool) (seq uint64, record *rpc.RoomDeletion) {
+	seq = l.FindKey(l.noticeKey(requestID, onlyCleared))
 	if seq == 0 {
 		return 0, nil
 	}
 
-	record = &rpc.RoomDeletion{Room: l.name, TimeMs: l.tx.Day(), ShardTimeMs: l.tx.Time, Found: true, Cleared: true}
+	record = &rpc.RoomDeletion{Room: l.name, TimeMs: l.tx.Day(), ShardTimeMs: l.tx.Time, Found: true, Cleared: onlyCleared}
 	if block := l.blockOf(seq); block != nil { // otherwise the current entry has appended it
 		record.TimeMs = block.wallMS
 		record.ShardTimeMs = block.time
