@@ -24,7 +24,7 @@ type Config struct {
 	Listen      string `yaml:"listen" value:"HOST:PORT" help:"address of the admin API and the console"`
 	Cert        string `yaml:"cert" value:"FILE" help:"certificate file for listen; empty: plain HTTP, only on loopback or behind a proxy"`
 	Key         string `yaml:"key" value:"FILE" help:"key file of cert"`
-	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS; proxy.trusted then defaults to loopback and private networks"`
+	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS; without proxy.trusted, the last address in X-Forwarded-For is trusted from any peer"`
 
 	Predictors []string `yaml:"predictors" value:"HOST:PORT,..." help:"ops listeners of the predictors whose forecasts this process passes on to all consoles; a name may resolve to several replicas"`
 	Cluster    string   `yaml:"cluster" value:"NAME" help:"name of those predictors' Kubernetes cluster; needed if a region has several"`
@@ -51,17 +51,6 @@ func Default() Config {
 		Name: name, Region: "local", Core: []string{"127.0.0.1:7000"}, TLS: "federation-tls",
 		Listen: "127.0.0.1:8070", OIDC: signin.Default(), Ops: ops.Config{Listen: "127.0.0.1:8090"}, Log: ops.DefaultLog(),
 	}
-}
-
-// proxies returns the proxies that may report a client's address.
-func (c Config) proxies() proxy.Config {
-	proxies := c.Proxy
-
-	// The PROXY protocol is not covered, because it always needs a list of networks.
-	if c.BehindProxy && len(proxies.Trusted) == 0 && !proxies.Protocol {
-		proxies.Trusted = proxy.PrivateNetworks()
-	}
-	return proxies
 }
 
 // Validate returns an error if the configuration cannot work. It opens no files and no

@@ -120,6 +120,11 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	}
 
 	secure := s.secure
+	clientAddress := s.proxies.Client
+	if cfg.BehindProxy && len(cfg.Proxy.Trusted) == 0 {
+		clientAddress = proxy.LastHop
+	}
+
 	if s.nodes, err = cluster.Dial(cfg.Core, secure); err != nil {
 		return nil, fmt.Errorf("core: %w", err)
 	}
@@ -147,7 +152,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 
 	api, err := admin.New(admin.Options{
 		Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Verifier: s.verifier, Webhooks: s.webhooks,
-		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: s.proxies.Client, Forecasts: forecastStore.Read, WavesFile: cfg.Waves,
+		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: clientAddress, Forecasts: forecastStore.Read, WavesFile: cfg.Waves,
 	}, log, status.Registry())
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func (s *Service) load(cfg Config, log *slog.Logger) (err error) {
 
 // loadOwn loads everything except the cluster certificate.
 func (s *Service) loadOwn(cfg Config, log *slog.Logger) (err error) {
-	if s.proxies, err = proxy.New(cfg.proxies(), log); err != nil {
+	if s.proxies, err = proxy.New(cfg.Proxy, log); err != nil {
 		return err
 	}
 

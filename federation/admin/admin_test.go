@@ -120,11 +120,7 @@ func newTester(t *testing.T) *tester {
 	if x.key, _, err = token.ParsePrivate(private); err != nil {
 		t.Fatal(err)
 	}
-	proxies, err := proxy.New(proxy.Config{Trusted: []string{"192.0.2.1"}}, log) // the peer of httptest.NewRequest
-	if err != nil {
-		t.Fatal(err)
-	}
-	x.api, err = New(Options{Client: proxies.Client, Cluster: x.core, Core: x.core, Verifier: verifier, Region: "us"}, log, prometheus.NewRegistry())
+	x.api, err = New(Options{Client: proxy.LastHop, Cluster: x.core, Core: x.core, Verifier: verifier, Region: "us"}, log, prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ type ConsoleConfig struct {
 	Listen      string `yaml:"listen" value:"HOST:PORT" help:"address of the console and the admin API"`
 	Cert        string `yaml:"cert" value:"FILE" help:"certificate file for console.listen; empty: plain HTTP, only on loopback or behind a proxy"`
 	Key         string `yaml:"key" value:"FILE" help:"key file of console.cert"`
-	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS, on a private network or in proxy.trusted"`
+	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS"`
 }
 
 // Default returns the configuration that flags, environment and file start from.

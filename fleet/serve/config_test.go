@@ -33,20 +33,6 @@ func TestDefaultsAreSafeOnAPublicAddress(t *testing.T) {
 	}
 }
 
-func TestConsoleTrustsConfiguredProxies(t *testing.T) {
-	p, err := load(t, "--domain chat.example.com --console-behind-proxy --proxy-trusted 192.0.2.0/24")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	trusted := p.console().Proxy.Trusted
-	for _, network := range []string{"192.0.2.0/24", "127.0.0.0/8"} {
-		if !slices.Contains(trusted, network) {
-			t.Errorf("the console trusts %v, want %s too", trusted, network)
-		}
-	}
-}
-
 func TestInvalidConfiguration(t *testing.T) {
 	for flags, want := range map[string]string{
 		"https://a.example":                        "without a scheme",

@@ -11,7 +11,6 @@ import (
 	"github.com/barrage-im/barrage/federation"
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
-	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/transport"
@@ -159,13 +158,8 @@ func (p parts) console() federation.Config {
 	console.Listen = settings.Listen
 	console.Cert = settings.Cert
 	console.Key = settings.Key
-	console.CoreAliases = map[string]string{p.advertisedCore(): p.localCore()}
-
-	// The console has no proxy.trusted of its own, and its proxy may be another one than that of the clients.
 	console.BehindProxy = settings.BehindProxy
-	if settings.BehindProxy && !p.cfg.Proxy.Protocol {
-		console.Proxy.Trusted = append(proxy.PrivateNetworks(), p.cfg.Proxy.Trusted...)
-	}
+	console.CoreAliases = map[string]string{p.advertisedCore(): p.localCore()}
 
 	console.Auth.Keys = []string{token.EdDSA + ":" + p.m.keyPath(adminPublic)}
 	console.OIDC = p.cfg.OIDC

@@ -45,6 +45,14 @@ func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 	return peer
 }
 
+// LastHop is Client for a process that is reachable only through one proxy, whose address is not known.
+func LastHop(r *http.Request) netip.AddrPort {
+	for hop := range hops(r) {
+		return hop
+	}
+	return parseHop(r.RemoteAddr)
+}
+
 // hops yields the addresses in X-Forwarded-For from the right, until an entry is not an address.
 func hops(r *http.Request) iter.Seq[netip.AddrPort] {
 	return func(yield func(netip.AddrPort) bool) {

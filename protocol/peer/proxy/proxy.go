@@ -25,12 +25,6 @@ type Config struct {
 	Protocol bool     `yaml:"protocol" help:"these proxies send the PROXY protocol, version 1 or 2; X-Forwarded-For is then ignored"`
 }
 
-// PrivateNetworks returns loopback and the networks that are not routed on the internet. They stand in for
-// Config.Trusted when a process is behind a proxy whose address is not known.
-func PrivateNetworks() []string {
-	return []string{"127.0.0.0/8", "::1/128", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"}
-}
-
 // Validate refuses a configuration that cannot work.
 func (c Config) Validate() error {
 	_, err := c.networks()

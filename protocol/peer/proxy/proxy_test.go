@@ -74,6 +74,14 @@ func TestClientIsLastUntrustedHop(t *testing.T) {
 	}
 }
 
+func TestLastHop(t *testing.T) {
+	for forwarded, want := range map[string]string{"192.0.2.66, 192.0.2.1:5": "192.0.2.1:5", "192.0.2.66\n192.0.2.1": "192.0.2.1:0", "": "10.0.0.1:9"} {
+		if got := LastHop(request("10.0.0.1:9", forwarded)).String(); got != want {
+			t.Errorf("%q: the client is %s, want %s", forwarded, got, want)
+		}
+	}
+}
+
 func TestConfigurationsThatAreRefused(t *testing.T) {
 	for want, c := range map[string]Config{
 		"not a network":     {Trusted: []string{"balancer"}},
