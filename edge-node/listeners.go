@@ -273,6 +273,7 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	l.cancel = cancel
 	wsOptions := l.options
 	wsOptions.Origins = l.wsOrigins
+	wsOptions.CheckHost = opts.CheckHost
 	l.ws = transport.NewWebSocket(wsOptions, e.sessions.Accept)
 	l.streams = transport.NewEventStreams(l.options)
 
@@ -306,10 +307,7 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	l.apiServer.Handler = reportPanics(l.apiServer.Handler, e.rooms.ReportPanic)
 
 	for _, listener := range l.web {
-		ln := listener.web
-		if opts.CheckHost == nil { // the shortcut for WebSocket handshakes would bypass the check
-			ln = l.ws.Listener(ln)
-		}
+		ln := l.ws.Listener(listener.web)
 		if l.shared != nil {
 			ln = l.shared.Listener(ln)
 		}

@@ -43,6 +43,9 @@ type Options struct {
 	// valid token anyway; they are allowed unless RequireOrigin is set.
 	Origins       []string
 	RequireOrigin bool
+	// CheckHost, if set, is the HTTP server's check of the header Host. WebSocket.Listener leaves
+	// the handshakes that fail it to that server.
+	CheckHost func(host string) error
 	// Close encodes the close frame that the transport sends when a client
 	// breaks a rule. A server can set it to add a hint where to connect. Default:
 	// Format.CloseImage.

@@ -70,6 +70,9 @@ func (l shortcutListener) upgrade(nc net.Conn) bool {
 	if r == nil || !l.ws.origins.allow(r, withPort) || !offersSubprotocol(r) {
 		return false
 	}
+	if check := l.ws.set.opts.CheckHost; check != nil && check(r.Host) != nil {
+		return false
+	}
 
 	upgrader := l.ws.upgrader
 	upgrader.Error = func(http.ResponseWriter, *http.Request, int, error) {} // ServeHTTP will respond
