@@ -48,6 +48,27 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	}
 }
 
+// Released programs and alerts cannot be corrected. If a page that they name moves, a short page
+// must stay behind and link to it.
+func TestLinksOfReleasesLeadSomewhere(t *testing.T) {
+	for line := range strings.Lines(readText(t, "testdata/released_links.txt")) {
+		link := strings.TrimSpace(line)
+		if strings.HasPrefix(link, "#") {
+			continue
+		}
+
+		page, anchor, _ := strings.Cut(link, "#")
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Errorf("a release links to docs/%s: %v", link, err)
+			continue
+		}
+		if anchor != "" && !anchors(string(text))[anchor] {
+			t.Errorf("a release links to docs/%s, and the page has no such heading", link)
+		}
+	}
+}
+
 func TestIndexListsEveryPage(t *testing.T) {
 	index := readText(t, "README.md")
 	for _, folder := range []string{"guide", "reference", "internals", "results"} {

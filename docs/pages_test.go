@@ -27,7 +27,7 @@ type excerpt struct {
 // describes earlier versions.
 func pages(t *testing.T) []string {
 	t.Helper()
-	all := []string{"README.md", "../README.md", "../CONTRIBUTING.md", "../SECURITY.md", "../fleet/test/e2e/README.md"}
+	all := []string{"README.md", "javascript.md", "../README.md", "../CONTRIBUTING.md", "../SECURITY.md", "../fleet/test/e2e/README.md"}
 	for _, pattern := range []string{"*/*.md", "../*/README.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
