@@ -29,6 +29,8 @@ type ProblemReport struct {
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"` // the process, such as "edge e1"
 	Region        string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	Problems      []*Problem             `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
+	Guards        []*Guard               `protobuf:"bytes,4,rep,name=guards,proto3" json:"guards,omitempty"`             // of an edge; empty: 0.4.0 or older
+	Incarnation   uint64                 `protobuf:"fixed64,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of an edge that reports guards
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -84,6 +86,81 @@ func (x *ProblemReport) GetProblems() []*Problem {
 	return nil
 }
 
+func (x *ProblemReport) GetGuards() []*Guard {
+	if x != nil {
+		return x.Guards
+	}
+	return nil
+}
+
+func (x *ProblemReport) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+// A Guard is one setting by which an edge decides who gets in, or what is checked. It has no secrets.
+type Guard struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Setting       string                 `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`        // its key in the configuration, such as "filter.hook.address"
+	Values        []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`          // sorted; empty: it is not set
+	AgeS          uint32                 `protobuf:"varint,3,opt,name=age_s,json=ageS,proto3" json:"age_s,omitempty"` // for how long the edge has had these values
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Guard) Reset() {
+	*x = Guard{}
+	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Guard) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Guard) ProtoMessage() {}
+
+func (x *Guard) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Guard.ProtoReflect.Descriptor instead.
+func (*Guard) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Guard) GetSetting() string {
+	if x != nil {
+		return x.Setting
+	}
+	return ""
+}
+
+func (x *Guard) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *Guard) GetAgeS() uint32 {
+	if x != nil {
+		return x.AgeS
+	}
+	return 0
+}
+
 // A Problem is a condition that needs an operator.
 type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -95,7 +172,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -107,7 +184,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -120,7 +197,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{1}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Problem) GetKind() string {
@@ -150,7 +227,7 @@ type KnownProblems struct {
 
 func (x *KnownProblems) Reset() {
 	*x = KnownProblems{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -162,7 +239,7 @@ func (x *KnownProblems) String() string {
 func (*KnownProblems) ProtoMessage() {}
 
 func (x *KnownProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -175,7 +252,7 @@ func (x *KnownProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownProblems.ProtoReflect.Descriptor instead.
 func (*KnownProblems) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{2}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *KnownProblems) GetOwn() []*Problem {
@@ -218,7 +295,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +307,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +320,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{3}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Forecast) GetRegion() string {
@@ -283,7 +360,7 @@ type Forecasts struct {
 
 func (x *Forecasts) Reset() {
 	*x = Forecasts{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -295,7 +372,7 @@ func (x *Forecasts) String() string {
 func (*Forecasts) ProtoMessage() {}
 
 func (x *Forecasts) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -308,7 +385,7 @@ func (x *Forecasts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecasts.ProtoReflect.Descriptor instead.
 func (*Forecasts) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{4}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Forecasts) GetForecasts() []*Forecast {
@@ -339,7 +416,7 @@ type EdgeActivity struct {
 
 func (x *EdgeActivity) Reset() {
 	*x = EdgeActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -351,7 +428,7 @@ func (x *EdgeActivity) String() string {
 func (*EdgeActivity) ProtoMessage() {}
 
 func (x *EdgeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -364,7 +441,7 @@ func (x *EdgeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeActivity.ProtoReflect.Descriptor instead.
 func (*EdgeActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{5}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EdgeActivity) GetIncarnation() uint64 {
@@ -471,7 +548,7 @@ type Experience struct {
 
 func (x *Experience) Reset() {
 	*x = Experience{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -483,7 +560,7 @@ func (x *Experience) String() string {
 func (*Experience) ProtoMessage() {}
 
 func (x *Experience) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -496,7 +573,7 @@ func (x *Experience) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Experience.ProtoReflect.Descriptor instead.
 func (*Experience) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{6}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Experience) GetUsers() uint32 {
@@ -588,7 +665,7 @@ type LatencyBucket struct {
 
 func (x *LatencyBucket) Reset() {
 	*x = LatencyBucket{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +677,7 @@ func (x *LatencyBucket) String() string {
 func (*LatencyBucket) ProtoMessage() {}
 
 func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +690,7 @@ func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatencyBucket.ProtoReflect.Descriptor instead.
 func (*LatencyBucket) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LatencyBucket) GetFromMs() float64 {
@@ -646,7 +723,7 @@ type ActivityKept struct {
 
 func (x *ActivityKept) Reset() {
 	*x = ActivityKept{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +735,7 @@ func (x *ActivityKept) String() string {
 func (*ActivityKept) ProtoMessage() {}
 
 func (x *ActivityKept) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +748,7 @@ func (x *ActivityKept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityKept.ProtoReflect.Descriptor instead.
 func (*ActivityKept) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ActivityKept) GetUsersLost() uint32 {
@@ -689,7 +766,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +778,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +791,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{10}
 }
 
 type NodeActivity struct {
@@ -728,7 +805,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +817,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +830,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeActivity) GetEdges() []*EdgeActivity {
@@ -788,7 +865,7 @@ type RoomActivity struct {
 
 func (x *RoomActivity) Reset() {
 	*x = RoomActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +877,7 @@ func (x *RoomActivity) String() string {
 func (*RoomActivity) ProtoMessage() {}
 
 func (x *RoomActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +890,7 @@ func (x *RoomActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomActivity.ProtoReflect.Descriptor instead.
 func (*RoomActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RoomActivity) GetRoom() string {
@@ -841,11 +918,17 @@ var File_protocol_rpc_activity_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\n" +
-	"\x1bprotocol/rpc/activity.proto\x12\x0ebarrage.rpc.v1\"t\n" +
+	"\x1bprotocol/rpc/activity.proto\x12\x0ebarrage.rpc.v1\"\xc5\x01\n" +
 	"\rProblemReport\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x123\n" +
-	"\bproblems\x18\x03 \x03(\v2\x17.barrage.rpc.v1.ProblemR\bproblems\"3\n" +
+	"\bproblems\x18\x03 \x03(\v2\x17.barrage.rpc.v1.ProblemR\bproblems\x12-\n" +
+	"\x06guards\x18\x04 \x03(\v2\x15.barrage.rpc.v1.GuardR\x06guards\x12 \n" +
+	"\vincarnation\x18\x05 \x01(\x06R\vincarnation\"N\n" +
+	"\x05Guard\x12\x18\n" +
+	"\asetting\x18\x01 \x01(\tR\asetting\x12\x16\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\x12\x13\n" +
+	"\x05age_s\x18\x03 \x01(\rR\x04ageS\"3\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\"\xca\x02\n" +
@@ -932,48 +1015,50 @@ func file_protocol_rpc_activity_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_activity_proto_rawDescData
 }
 
-var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_protocol_rpc_activity_proto_goTypes = []any{
 	(*ProblemReport)(nil),   // 0: barrage.rpc.v1.ProblemReport
-	(*Problem)(nil),         // 1: barrage.rpc.v1.Problem
-	(*KnownProblems)(nil),   // 2: barrage.rpc.v1.KnownProblems
-	(*Forecast)(nil),        // 3: barrage.rpc.v1.Forecast
-	(*Forecasts)(nil),       // 4: barrage.rpc.v1.Forecasts
-	(*EdgeActivity)(nil),    // 5: barrage.rpc.v1.EdgeActivity
-	(*Experience)(nil),      // 6: barrage.rpc.v1.Experience
-	(*LatencyBucket)(nil),   // 7: barrage.rpc.v1.LatencyBucket
-	(*ActivityKept)(nil),    // 8: barrage.rpc.v1.ActivityKept
-	(*ActivityRequest)(nil), // 9: barrage.rpc.v1.ActivityRequest
-	(*NodeActivity)(nil),    // 10: barrage.rpc.v1.NodeActivity
-	(*RoomActivity)(nil),    // 11: barrage.rpc.v1.RoomActivity
-	nil,                     // 12: barrage.rpc.v1.KnownProblems.ExperiencesEntry
+	(*Guard)(nil),           // 1: barrage.rpc.v1.Guard
+	(*Problem)(nil),         // 2: barrage.rpc.v1.Problem
+	(*KnownProblems)(nil),   // 3: barrage.rpc.v1.KnownProblems
+	(*Forecast)(nil),        // 4: barrage.rpc.v1.Forecast
+	(*Forecasts)(nil),       // 5: barrage.rpc.v1.Forecasts
+	(*EdgeActivity)(nil),    // 6: barrage.rpc.v1.EdgeActivity
+	(*Experience)(nil),      // 7: barrage.rpc.v1.Experience
+	(*LatencyBucket)(nil),   // 8: barrage.rpc.v1.LatencyBucket
+	(*ActivityKept)(nil),    // 9: barrage.rpc.v1.ActivityKept
+	(*ActivityRequest)(nil), // 10: barrage.rpc.v1.ActivityRequest
+	(*NodeActivity)(nil),    // 11: barrage.rpc.v1.NodeActivity
+	(*RoomActivity)(nil),    // 12: barrage.rpc.v1.RoomActivity
+	nil,                     // 13: barrage.rpc.v1.KnownProblems.ExperiencesEntry
 }
 var file_protocol_rpc_activity_proto_depIdxs = []int32{
-	1,  // 0: barrage.rpc.v1.ProblemReport.problems:type_name -> barrage.rpc.v1.Problem
-	1,  // 1: barrage.rpc.v1.KnownProblems.own:type_name -> barrage.rpc.v1.Problem
-	0,  // 2: barrage.rpc.v1.KnownProblems.reports:type_name -> barrage.rpc.v1.ProblemReport
-	12, // 3: barrage.rpc.v1.KnownProblems.experiences:type_name -> barrage.rpc.v1.KnownProblems.ExperiencesEntry
-	3,  // 4: barrage.rpc.v1.Forecasts.forecasts:type_name -> barrage.rpc.v1.Forecast
-	7,  // 5: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
-	6,  // 6: barrage.rpc.v1.EdgeActivity.experience:type_name -> barrage.rpc.v1.Experience
-	5,  // 7: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
-	11, // 8: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
-	6,  // 9: barrage.rpc.v1.KnownProblems.ExperiencesEntry.value:type_name -> barrage.rpc.v1.Experience
-	5,  // 10: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
-	9,  // 11: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
-	3,  // 12: barrage.rpc.v1.Activity.ReportForecast:input_type -> barrage.rpc.v1.Forecast
-	9,  // 13: barrage.rpc.v1.Activity.ReadForecasts:input_type -> barrage.rpc.v1.ActivityRequest
-	0,  // 14: barrage.rpc.v1.Activity.ReportProblems:input_type -> barrage.rpc.v1.ProblemReport
-	8,  // 15: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
-	10, // 16: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
-	8,  // 17: barrage.rpc.v1.Activity.ReportForecast:output_type -> barrage.rpc.v1.ActivityKept
-	4,  // 18: barrage.rpc.v1.Activity.ReadForecasts:output_type -> barrage.rpc.v1.Forecasts
-	8,  // 19: barrage.rpc.v1.Activity.ReportProblems:output_type -> barrage.rpc.v1.ActivityKept
-	15, // [15:20] is the sub-list for method output_type
-	10, // [10:15] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	2,  // 0: barrage.rpc.v1.ProblemReport.problems:type_name -> barrage.rpc.v1.Problem
+	1,  // 1: barrage.rpc.v1.ProblemReport.guards:type_name -> barrage.rpc.v1.Guard
+	2,  // 2: barrage.rpc.v1.KnownProblems.own:type_name -> barrage.rpc.v1.Problem
+	0,  // 3: barrage.rpc.v1.KnownProblems.reports:type_name -> barrage.rpc.v1.ProblemReport
+	13, // 4: barrage.rpc.v1.KnownProblems.experiences:type_name -> barrage.rpc.v1.KnownProblems.ExperiencesEntry
+	4,  // 5: barrage.rpc.v1.Forecasts.forecasts:type_name -> barrage.rpc.v1.Forecast
+	8,  // 6: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
+	7,  // 7: barrage.rpc.v1.EdgeActivity.experience:type_name -> barrage.rpc.v1.Experience
+	6,  // 8: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
+	12, // 9: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
+	7,  // 10: barrage.rpc.v1.KnownProblems.ExperiencesEntry.value:type_name -> barrage.rpc.v1.Experience
+	6,  // 11: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
+	10, // 12: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
+	4,  // 13: barrage.rpc.v1.Activity.ReportForecast:input_type -> barrage.rpc.v1.Forecast
+	10, // 14: barrage.rpc.v1.Activity.ReadForecasts:input_type -> barrage.rpc.v1.ActivityRequest
+	0,  // 15: barrage.rpc.v1.Activity.ReportProblems:input_type -> barrage.rpc.v1.ProblemReport
+	9,  // 16: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
+	11, // 17: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
+	9,  // 18: barrage.rpc.v1.Activity.ReportForecast:output_type -> barrage.rpc.v1.ActivityKept
+	5,  // 19: barrage.rpc.v1.Activity.ReadForecasts:output_type -> barrage.rpc.v1.Forecasts
+	9,  // 20: barrage.rpc.v1.Activity.ReportProblems:output_type -> barrage.rpc.v1.ActivityKept
+	16, // [16:21] is the sub-list for method output_type
+	11, // [11:16] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_activity_proto_init() }
@@ -987,7 +1072,7 @@ func file_protocol_rpc_activity_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_activity_proto_rawDesc), len(file_protocol_rpc_activity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
