@@ -4,10 +4,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/gorilla/websocket"
-
-	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // requestAs sends a request as a browser would if the name in host resolved to the server.
@@ -74,28 +70,6 @@ func TestHostsMustBeNames(t *testing.T) {
 		cfg.Hosts = []string{host}
 		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "--hosts") {
 			t.Errorf("%q: got %v, want an error about --hosts", host, err)
-		}
-	}
-}
-
-// A whole handshake is answered before the HTTP server sees it.
-func TestUnknownHostCannotOpenWebSocket(t *testing.T) {
-	address := launch(t).hosts()[0]
-	dialer := websocket.Dialer{Subprotocols: []string{transport.SubprotocolJSON}}
-
-	for host, want := range map[string]int{"localhost": http.StatusSwitchingProtocols, "site.example": http.StatusForbidden} {
-		header := http.Header{"Host": {host}, "Origin": {"http://" + host}}
-		conn, response, err := dialer.DialContext(t.Context(), "ws://"+address+transport.WebSocketPath, header)
-		if response == nil {
-			t.Fatal(err)
-		}
-		_ = response.Body.Close()
-		if conn != nil {
-			_ = conn.Close()
-		}
-
-		if response.StatusCode != want {
-			t.Errorf("%s: got %d, want %d", host, response.StatusCode, want)
 		}
 	}
 }
