@@ -25,8 +25,8 @@ GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
 VULNCHECK  := $(TOOLS)/govulncheck@v1.10.0
 export GOTESTSUM
 
-# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS, Dart and Gitea into TOOLS.
-export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/gitea/bin
+# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS, Dart, Gitea and Compose into TOOLS.
+export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/gitea/bin:$(CURDIR)/$(TOOLS)/compose/bin
 
 ##@ Every day
 .PHONY: run test test-failed check lint gen help
@@ -82,7 +82,7 @@ test-dart: .dart-system ## the Dart SDK: formatter, analyzer, and the shared vec
 	cd protocol/dart && dart pub get --offline && dart format --output=none --set-exit-if-changed . && dart analyze --fatal-infos && dart run test/all.dart
 
 ##@ Longer proofs
-.PHONY: test-faults test-model test-restless test-rollouts test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench bench-chat
+.PHONY: test-faults test-hosts test-model test-restless test-rollouts test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench bench-chat
 
 SEEDS    ?= 1-200
 PARALLEL ?= 1
@@ -93,13 +93,16 @@ TIME     ?= 30s
 SCOPE ?= $(if $(and $(wildcard /sys/fs/cgroup/cgroup.controllers),$(wildcard /run/systemd/system)),\
 	systemd-run $(if $(filter 0,$(shell id -u)),,--user) --quiet --scope -p Delegate=yes)
 
-test-faults test-full test-soak test-texts: export VERBOSE := 1
+test-faults test-hosts test-full test-soak test-texts: export VERBOSE := 1
 
 # FAULTS replaces the schedules of the seeds.
 test-faults: .faults-system .test-build ## random faults, 40 s for each of SEEDS that has not passed yet, PARALLEL at a time (root)
 	@mkdir -p "$(RESULTS)"
 	BARRAGE_SEEDS="$(SEEDS)" BARRAGE_FAULTS="$(FAULTS)" BARRAGE_PARALLEL="$(PARALLEL)" BARRAGE_RESULTS="$$(cd "$(RESULTS)" && pwd)" \
 		.ci/test faults -count=1 -timeout 0
+
+test-hosts: .hosts-system $(TOOLS)/debian $(GOTESTSUM) ## the units under real systemd, and the image with the Compose files (root)
+	$(SCOPE) .ci/test hosts -count=1 -timeout 20m
 
 test-model: bin/barrage ## pages and a back end against a model, for each of SEEDS; SHRINK=1 shortens failures
 	BARRAGE=bin/barrage BARRAGE_SEEDS="$(SEEDS)" BARRAGE_SHRINK="$(SHRINK)" node --no-warnings --experimental-websocket $(WEB)/model/main.mjs
@@ -259,13 +262,19 @@ endif
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
 
 # What the targets need. The programs are phony, because go build knows when they are up to date.
-SYSTEM       := .test-system .all-system .faults-system .lint-system .race-system .helm-system .dart-system .lab-system
+SYSTEM       := .test-system .all-system .faults-system .hosts-system .lint-system .race-system .helm-system .dart-system .lab-system
 NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
 APP_MODULES  := $(APPS)/node_modules/.package-lock.json
 .PHONY: $(SYSTEM) .npm .npm-apps .test-build .all-tools bin/barrage bin/barrage-dev bin/barrage-lab bin/barrage-suite
 
 .test-build: bin/barrage $(GOTESTSUM)
 .all-tools: .all-system .npm .test-build
+
+# The root file system that test-hosts boots. It is renamed at the end, so an interrupted download is repeated.
+$(TOOLS)/debian: | .hosts-system
+	rm -rf $@.part
+	debootstrap --variant=minbase --include=systemd,dbus,iproute2,curl,procps bookworm $@.part >/dev/null
+	mv $@.part $@
 
 $(SYSTEM): .%-system:
 	@.ci/programs $*

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -46,14 +47,21 @@ type vm struct {
 	server *rig.Process // nil until it is started
 }
 
-// startNetwork connects machines and Pebble to a bridge. Call it only under runIsolated.
-func startNetwork(t *testing.T, names ...string) (map[string]*vm, *acmetest.Pebble) {
-	addresses, hosts := map[string]string{}, "127.0.0.1 localhost\n"+bridgeAddress+" "+siteDomain+"\n"
-	for i, name := range names {
-		domain := name + ".example.com"
-		addresses[domain] = fmt.Sprint("192.0.2.", 11+i)
-		hosts += addresses[domain] + " " + domain + "\n"
+// A lan is a bridge to which the test, Pebble and the machines are connected.
+type lan struct {
+	addresses map[string]string // of the machines, by domain
+	pebble    *acmetest.Pebble
+}
+
+// startLAN creates a bridge, and gives each domain an address on it. Call it only under runIsolated.
+func startLAN(t *testing.T, domains ...string) *lan {
+	network := &lan{addresses: map[string]string{}}
+	hosts := "127.0.0.1 localhost\n" + bridgeAddress + " " + siteDomain + "\n"
+	for i, domain := range domains {
+		network.addresses[domain] = fmt.Sprint("192.0.2.", 11+i)
+		hosts += network.addresses[domain] + " " + domain + "\n"
 	}
+
 	// Without addrgenmode, IPv6 addresses appear later, and Chromium then aborts its requests.
 	execute(t, "sh", "-ec", `
 		mount --bind "$1" /etc/hosts
@@ -62,29 +70,50 @@ func startNetwork(t *testing.T, names ...string) (map[string]*vm, *acmetest.Pebb
 		ip link set lan addrgenmode none || true
 		ip address add "$2/24" dev lan
 		ip link set lan up`, "sh", tempFile(t, "hosts", hosts), bridgeAddress)
-	pebble := acmetest.Start(t, acmetest.Options{Listen: bridgeAddress + ":14000", Hosts: addresses})
+
+	network.pebble = acmetest.Start(t, acmetest.Options{Listen: bridgeAddress + ":14000", Hosts: network.addresses})
+	return network
+}
+
+// startNetwork connects machines below example.com to a new bridge.
+func startNetwork(t *testing.T, names ...string) (map[string]*vm, *acmetest.Pebble) {
+	var domains []string
+	for _, name := range names {
+		domains = append(domains, name+".example.com")
+	}
+	network := startLAN(t, domains...)
 
 	machines := map[string]*vm{}
-	for _, name := range names {
-		m := &vm{domain: name + ".example.com", varLib: t.TempDir()}
-		holder := rig.NewProcess(t, name+"-namespaces", "unshare", "", "--net", "--mount",
-			"sh", "-ec", `mount --bind "$1" /var/lib; echo mounted; exec sleep infinity`, "sh", m.varLib)
-		holder.Start(t)
-		await.True(t, name+" has its namespaces", func() bool { return holder.Tail(1) == "mounted" })
-		pid := fmt.Sprint(holder.PID())
-		m.enter = []string{
-			"--target", pid, "--net", "--mount", "env", "-i", "HOME=" + t.TempDir(),
-			"PATH=" + filepath.Dir(os.Getenv(isolatedProgram)) + ":" + os.Getenv("PATH"),
-			"BARRAGE_ACME_DIRECTORY=" + pebble.Directory, "BARRAGE_ACME_CA=" + pebble.CA,
-		}
-		execute(t, "sh", "-ec", `
-			ip link add "$1" type veth peer name eth0 netns "$2"
-			ip link set "$1" addrgenmode none || true
-			ip link set "$1" master lan up`, "sh", name, pid)
-		m.run(t, "ip link set lo up; ip address add "+addresses[m.domain]+"/24 dev eth0; ip link set eth0 up")
-		machines[name] = m
+	for i, name := range names {
+		machines[name] = network.startVM(t, domains[i])
 	}
-	return machines, pebble
+	return machines, network.pebble
+}
+
+func (l *lan) startVM(t *testing.T, domain string) *vm {
+	m := &vm{domain: domain, varLib: t.TempDir()}
+	holder := rig.NewProcess(t, domain+"-namespaces", "unshare", "", "--net", "--mount",
+		"sh", "-ec", `mount --bind "$1" /var/lib; echo mounted; exec sleep infinity`, "sh", m.varLib)
+	holder.Start(t)
+	await.True(t, domain+" has its namespaces", func() bool { return holder.Tail(1) == "mounted" })
+
+	pid := fmt.Sprint(holder.PID())
+	m.enter = []string{
+		"--target", pid, "--net", "--mount", "env", "-i", "HOME=" + t.TempDir(),
+		"PATH=" + filepath.Dir(os.Getenv(isolatedProgram)) + ":" + os.Getenv("PATH"),
+		"BARRAGE_ACME_DIRECTORY=" + l.pebble.Directory, "BARRAGE_ACME_CA=" + l.pebble.CA,
+	}
+	l.connect(t, m, pid)
+	return m
+}
+
+// connect plugs the network namespace of a process into the bridge.
+func (l *lan) connect(t *testing.T, m *vm, pid string) {
+	execute(t, "sh", "-ec", `
+		ip link add "$1" type veth peer name eth0 netns "$2"
+		ip link set "$1" addrgenmode none || true
+		ip link set "$1" master lan up`, "sh", "vm"+pid, pid)
+	m.run(t, "ip link set lo up; ip address add "+l.addresses[m.domain]+"/24 dev eth0; ip link set eth0 up")
 }
 
 func (m *vm) shell(script string) []string {
@@ -94,6 +123,24 @@ func (m *vm) shell(script string) []string {
 func (m *vm) run(t *testing.T, script string) string {
 	t.Helper()
 	return execute(t, "nsenter", m.shell(script)...)
+}
+
+// await repeats a script until it succeeds and prints a text.
+func (m *vm) await(t *testing.T, script, text string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+	defer cancel()
+
+	rig.Eventually(t, ctx, script+" prints "+text, func() error {
+		out, err := exec.CommandContext(ctx, "nsenter", m.shell(script)...).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		if !strings.Contains(string(out), text) {
+			return errors.New(string(out))
+		}
+		return nil
+	})
 }
 
 // execute runs a program that must succeed, and returns its standard output.

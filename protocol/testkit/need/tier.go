@@ -22,6 +22,7 @@ const (
 	Lint    TierName = "lint"    // analyses the source of all packages and their dependencies
 	Upgrade TierName = "upgrade" // builds earlier releases from the Git history
 	Faults  TierName = "faults"  // the fault search
+	Hosts   TierName = "hosts"   // boots systemd, or runs containers
 	Series  TierName = "series"  // reads public time series, which are not in the repository
 	Texts   TierName = "texts"   // reads public word lists and chat, which are not in the repository
 	Full    TierName = "full"    // takes too long for CI
@@ -29,7 +30,7 @@ const (
 	Soak    TierName = "soak"    // runs for as long as it is told to
 )
 
-var tiers = []TierName{Quick, Smoke, Slow, Long, Lint, Upgrade, Faults, Series, Texts, Full, History, Soak}
+var tiers = []TierName{Quick, Smoke, Slow, Long, Lint, Upgrade, Faults, Hosts, Series, Texts, Full, History, Soak}
 
 // TiersVariable is the environment variable that selects tiers. See ParseTiers for its format.
 const TiersVariable = "BARRAGE_TIERS"

@@ -1,0 +1,51 @@
+# "barrage serve" behind Caddy, which gets the certificate. See docs/guide/production.md.
+# Put serve.yaml beside this file, and replace chat.example.com below with your domain.
+name: chat
+
+services:
+  barrage:
+    image: ${BARRAGE_IMAGE:-barrage:latest}
+    command: [serve, --config=/etc/barrage/serve.yaml]
+    environment:
+      BARRAGE_DATA: /data
+      BARRAGE_TLS: proxy
+      # This port is not published, so only the proxy and this machine reach it.
+      BARRAGE_LISTEN_HTTP: ":8080"
+      BARRAGE_PROXY_TRUSTED: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7
+      # The console has no TLS. It is published only on loopback, for an SSH tunnel.
+      BARRAGE_CONSOLE_LISTEN: ":8070"
+      BARRAGE_CONSOLE_BEHIND_PROXY: "true"
+    env_file:
+      - {path: serve.env, required: false} # a bucket's credentials
+    ports:
+      - 127.0.0.1:8070:8070
+      - 7000:7000 # for other machines
+    volumes:
+      - ./serve.yaml:/etc/barrage/serve.yaml:ro,z
+      - barrage:/data
+    restart: unless-stopped
+    stop_grace_period: 60s # at least 30 s above the setting drain
+
+  proxy:
+    image: docker.io/library/caddy:2
+    command: [caddy, reverse-proxy, --from=chat.example.com, "--to=barrage:8080"]
+    ports:
+      - 80:80
+      - 443:443
+      - 443:443/udp
+    volumes:
+      - caddy:/data
+    restart: unless-stopped
+
+networks:
+  # Without IPv6, Docker relays the viewers who use it, and they all share one address.
+  default:
+    enable_ipv6: true
+    ipam:
+      config:
+        - subnet: 172.29.70.0/24
+        - subnet: fd62:6172:7261::/64
+
+volumes:
+  barrage:
+  caddy:
