@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -49,6 +50,7 @@ type Config struct {
 
 	Listen    Listen           `yaml:"listen"`
 	Proxy     proxy.Config     `yaml:"proxy"`
+	Outbound  outbound.Config  `yaml:"outbound"`
 	Auth      auth.Config      `yaml:"auth"`
 	Limits    Limits           `yaml:"limits"`
 	Adaptive  monitor.Config   `yaml:"heartbeat"`

@@ -330,8 +330,8 @@ func (l *listeners) serveHTTP(server *http.Server, ln net.Listener) {
 	})
 }
 
-// reportPanics reports a handler's panic, and aborts its request. net/http would write it to the server's
-// ErrorLog, which is discarded.
+// reportPanics reports a handler's panic, and aborts its request. The server would only log it, but
+// the edge also counts its panics.
 func reportPanics(next http.Handler, report func(any)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {

@@ -25,15 +25,22 @@ func (c Config) checkFiles(opts Options) (warnings []string, err error) {
 	})
 }
 
-// load reads all files and reports all their errors at once. It returns the credentials for core, or
+// load reads all files and reports all their errors at once. It gives the network to the sections that call other services.
+// It returns the credentials for core, or
 // nil for plaintext. Warnings about the filter, the token keys and the certificate for clients go to partsLog. Start
 // discards them, because those parts read their files again, and would log each warning twice.
-func (c Config) load(opts Options, partsLog *slog.Logger) (*pki.Credentials, error) {
+func (c *Config) load(opts Options, partsLog *slog.Logger) (*pki.Credentials, error) {
 	if !c.Anonymous && !c.Auth.Configured() {
 		opts.Log.Warn("no token issuer is configured, so every client will be refused; set auth.keys, auth.jwks_file or auth.jwks_url")
 	}
+
+	network, networkErr := c.Outbound.Load()
+	c.Auth.Network = network
+	c.Filter.Hook.Network = network
+	c.Admission.Network = network
+
 	secure, err := c.loadCredentials(opts)
-	errs := []error{err, c.Filter.Check(partsLog), c.Admission.Check(), preflight.Ports(append(c.Listen.addresses(), c.Listen.API)...)}
+	errs := []error{err, networkErr, c.Filter.Check(partsLog), c.Admission.Check(), preflight.Ports(append(c.Listen.addresses(), c.Listen.API)...)}
 	if err := c.Auth.Check(partsLog); err != nil {
 		errs = append(errs, fmt.Errorf("tokens: %w", err))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/federation/signin"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 )
 
@@ -30,12 +31,13 @@ type Config struct {
 	Cluster    string   `yaml:"cluster" value:"NAME" help:"name of those predictors' Kubernetes cluster; needed if a region has several"`
 	Waves      string   `yaml:"waves" value:"FILE" help:"file with the order of rollouts, which the console shows: a line of regions for each wave"`
 
-	Proxy    proxy.Config   `yaml:"proxy"`
-	Auth     access.Config  `yaml:"auth"`
-	OIDC     signin.Config  `yaml:"oidc"`
-	Webhooks webhook.Config `yaml:"webhooks"`
-	Ops      ops.Config     `yaml:"ops"`
-	Log      ops.LogConfig  `yaml:"log"`
+	Proxy    proxy.Config    `yaml:"proxy"`
+	Outbound outbound.Config `yaml:"outbound"`
+	Auth     access.Config   `yaml:"auth"`
+	OIDC     signin.Config   `yaml:"oidc"`
+	Webhooks webhook.Config  `yaml:"webhooks"`
+	Ops      ops.Config      `yaml:"ops"`
+	Log      ops.LogConfig   `yaml:"log"`
 
 	// CoreAliases replaces advertised addresses of core nodes, for a process that embeds one.
 	CoreAliases map[string]string

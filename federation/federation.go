@@ -27,6 +27,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
+	"github.com/barrage-im/barrage/protocol/peer/httpserver"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -104,6 +106,7 @@ type Service struct {
 	drills   *drills.Observer
 	problems problemReporter
 	proxies  *proxy.Proxies
+	network  *outbound.Network
 	listener net.Listener
 	server   *http.Server
 }
@@ -141,6 +144,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	s.nodes.Aliases = cfg.CoreAliases
 	s.watcher = cluster.NewWatcher(s.nodes, func(err error) { status.SetReady("core", err) }, log, status.Registry())
 	s.problems = problemReporter{watch.New(status.Registry()), cfg.Name, cfg.Region, log}
+	cfg.Webhooks.Network = s.network
 	s.webhooks, err = webhook.New(cfg.Webhooks, s.watcher, cluster.NewLeaders(s.watcher, secure), rpc.NewOperatorClient(s.nodes), log, s.problems.monitor)
 	if err != nil {
 		return nil, fmt.Errorf("webhooks: %w", err)
@@ -179,10 +183,10 @@ func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log 
 	mux.Handle("/v1/", api)
 	mux.Handle("/signin/", s.signIn.Handler())
 	mux.Handle("/", console.Handler())
-	s.server = &http.Server{
-		Handler: mux, TLSConfig: tlsConfig, MaxHeaderBytes: headerBytes, ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout,
-		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-	}
+	s.server = httpserver.New(mux, httpserver.Options{
+		Log: log, FaultLevel: slog.LevelDebug, TLS: tlsConfig, MaxHeaderBytes: headerBytes,
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+	})
 
 	log.Info("federation serves", "name", cfg.Name, "region", cfg.Region, "url", scheme+"://"+ln.Addr().String()+"/", "core", cfg.Core)
 	return nil

@@ -35,6 +35,12 @@ func (s *Service) loadOwn(cfg Config, log *slog.Logger) (err error) {
 		return err
 	}
 
+	if s.network, err = cfg.Outbound.Load(); err != nil {
+		return err
+	}
+	cfg.Auth.Network = s.network
+	cfg.OIDC.Network = s.network
+
 	if s.verifier, err = access.New(cfg.Auth, log); err != nil {
 		return fmt.Errorf("auth: %w", err)
 	}

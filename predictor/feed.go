@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // feedTimeout limits a request for the events. A federation process may have to try several core nodes.
@@ -75,7 +76,7 @@ func (f *feed) Run(ctx context.Context) {
 	}
 
 	// With a new connection each time, a Service's requests do not stick to one process.
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: feedTimeout}
+	client := outbound.NewClient(outbound.Options{FollowRedirects: true, HTTP2: true, Timeout: feedTimeout, DisableKeepAlives: true})
 	tick := time.NewTicker(f.cfg.Tick)
 	defer tick.Stop()
 	for {

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -29,6 +30,8 @@ type backupOptions struct {
 	Keep      int      `yaml:"keep" help:"in a folder or a bucket, keep only this many backups of the same content; 0: all"`
 
 	SharedTarget bool `yaml:"shared_target" help:"full backups go to this target too: fail if --only settings would replace one"`
+
+	Outbound outbound.Flags `yaml:"outbound"`
 }
 
 func defaultBackupOptions() backupOptions {
@@ -54,6 +57,10 @@ func (o *backupOptions) target(c *cli.Call) (t location.Target, err error) {
 	}
 	if c.Given("encrypt-to") && len(t.Recipients) == 0 {
 		return t, errors.New("--encrypt-to is empty: give a public key, or leave the flag out for a backup that is not encrypted")
+	}
+
+	if t.Network, err = o.Outbound.Load(); err != nil {
+		return t, err
 	}
 
 	if o.OutFrom != "" {

@@ -61,7 +61,9 @@ func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
 		defer func() { _ = ln.Close() }()
 
 		request := newRestore(c, o.From, filepath.Join(scratch, "data"))
-		request.IdentityFile = o.Identity
+		if err := o.apply(&request); err != nil {
+			return err
+		}
 		request.Time = o.Time
 		request.Node = drillNode
 		request.Advertise = ln.Addr().String()

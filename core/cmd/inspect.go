@@ -17,8 +17,10 @@ import (
 	"github.com/barrage-im/barrage/core/backup/job"
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/core/restore"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -35,6 +37,26 @@ names its region, and AWS_ENDPOINT_URL a server other than Amazon S3.`
 // SourceOptions are the flags of the commands that read backups.
 type SourceOptions struct {
 	Identity string `yaml:"identity" value:"FILE" help:"age identity file that decrypts the backups"`
+
+	Outbound outbound.Flags `yaml:"outbound"`
+}
+
+// newSources returns an empty set of sources.
+func (o SourceOptions) newSources(c *cli.Call, scratch string) (*restore.Sources, error) {
+	network, err := o.Outbound.Load()
+	if err != nil {
+		return nil, &ops.UsageError{Err: err}
+	}
+	return job.NewSources(o.Identity, scratch, network, c.In, c)
+}
+
+// apply passes the flags on to a restore.
+func (o SourceOptions) apply(request *job.Restore) (err error) {
+	request.IdentityFile = o.Identity
+	if request.Network, err = o.Outbound.Load(); err != nil {
+		return &ops.UsageError{Err: err}
+	}
+	return nil
 }
 
 type inspectOptions struct {
@@ -46,7 +68,7 @@ type inspectOptions struct {
 // inspect is "barrage core inspect".
 func inspect(ctx context.Context, c *cli.Call, o *inspectOptions) error {
 	return job.InScratch("", func(scratch string) error {
-		sources, err := job.NewSources(o.Identity, scratch, c.In, c)
+		sources, err := o.newSources(c, scratch)
 		if err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 		return err
 	}
 
-	sources, err := job.NewSources(o.Identity, scratch, c.In, c)
+	sources, err := o.newSources(c, scratch)
 	if err != nil {
 		return err
 	}

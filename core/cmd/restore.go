@@ -49,7 +49,9 @@ func newRestore(c *cli.Call, from []string, data string) job.Restore {
 // request translates the flags.
 func (o *restoreOptions) request(c *cli.Call) (request job.Restore, err error) {
 	request = newRestore(c, o.From, o.Data)
-	request.IdentityFile = o.Identity
+	if err := o.apply(&request); err != nil {
+		return request, err
+	}
 	request.Node = o.Node
 	request.Advertise = o.Advertise
 	request.Time = o.Time

@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -84,6 +85,7 @@ type Sources struct {
 	Scratch    string // a folder, which the caller removes after Close
 	Stdin      io.Reader
 	Identities location.Identities
+	Network    *outbound.Network // for buckets and URLs; may be nil
 	Log        *slog.Logger
 
 	List []*Source
@@ -101,7 +103,7 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 		}
 	}
 
-	files, err := location.Find(ctx, name, all.Stdin, all.Scratch)
+	files, err := location.Find(ctx, name, all.Stdin, all.Scratch, all.Network)
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func (m *folderModel) chosen(p *Plan) (settings, history modelBackup) {
 func (m *folderModel) plan(names ...string) (*Plan, error) {
 	var sources []*Source
 	for _, name := range names {
-		files, err := location.Find(m.t.Context(), name, nil, "")
+		files, err := location.Find(m.t.Context(), name, nil, "", nil)
 		if err != nil {
 			m.t.Fatal(err)
 		}

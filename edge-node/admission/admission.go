@@ -244,5 +244,5 @@ func (c Config) newClient() (*backend.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return backend.NewClient("admission", u, c.Secret, c.InFlight, `{"allow":true}`)
+	return backend.NewClient("admission", u, c.Secret, c.InFlight, `{"allow":true}`, c.Network)
 }

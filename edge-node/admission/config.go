@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // Values of Config.Connect, and of a policy's admission field.
@@ -23,6 +24,9 @@ type Config struct {
 	Connect  string        `yaml:"connect" help:"check clients when they connect: off, open (allow if the service does not respond) or closed (refuse if it does not respond)"`
 	Deadline time.Duration `yaml:"deadline" help:"timeout of a request to the admission service"`
 	InFlight int           `yaml:"in_flight" help:"concurrent requests to the admission service; further ones wait, or are rejected as overloaded"`
+
+	// Network is set by the process, from its section outbound.
+	Network *outbound.Network
 }
 
 // Default has no admission check.

@@ -6,8 +6,6 @@ package api
 import (
 	"context"
 	"fmt"
-	"io"
-	"log"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -22,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
+	"github.com/barrage-im/barrage/protocol/peer/httpserver"
 	"github.com/barrage-im/barrage/protocol/rights"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -86,18 +85,15 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, he
 // accepts bodies, and keeps connections for callers that publish now and then. Package sharedport
 // applies the same limits.
 func NewServer(a *API) *http.Server {
-	s := &http.Server{
-		Handler:           a,
+	// The callers' faults are counted, not logged.
+	return httpserver.New(a, httpserver.Options{
+		OnlyHTTP1:         true,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       15 * time.Second,
 		WriteTimeout:      45 * time.Second, // core responds, or the publish times out, long before
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    maxHeader,
-		ErrorLog:          log.New(io.Discard, "", 0), // the callers' faults are counted, not logged
-		Protocols:         new(http.Protocols),
-	}
-	s.Protocols.SetHTTP1(true)
-	return s
+	})
 }
 
 // Drain makes every later response end its connection. So pools hold no connection that would break when the edge

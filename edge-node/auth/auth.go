@@ -241,5 +241,5 @@ func (c Config) Check(log *slog.Logger) error {
 }
 
 func (c Config) load(log *slog.Logger, now func() time.Time) (*verify.Verifier, error) {
-	return verify.New(verify.Options{Issuers: c.all(), Leeway: c.Leeway, AllowNoExpiry: c.AllowNoExpiry, Now: now}, log)
+	return verify.New(verify.Options{Issuers: c.all(), Leeway: c.Leeway, AllowNoExpiry: c.AllowNoExpiry, Network: c.Network, Now: now}, log)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 	"github.com/barrage-im/barrage/protocol/token/verify"
 )
@@ -24,6 +25,9 @@ type Config struct {
 	Issuers       []Issuer      `yaml:"issuers" help:"additional issuers, each with issuer, audience, prefix, keys, jwks_file, jwks_url"`
 	Leeway        time.Duration `yaml:"leeway" help:"allowed clock skew between a token issuer and this edge"`
 	AllowNoExpiry bool          `yaml:"allow_no_expiry" help:"accept tokens that never expire"`
+
+	// Network is set by the process, from its section outbound.
+	Network *outbound.Network
 }
 
 // Issuer is one issuer of tokens, with the places of its keys.

@@ -9,16 +9,15 @@ import (
 	"fmt"
 	"io"
 	"mime"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"syscall"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 const (
@@ -40,42 +39,38 @@ type Client struct {
 
 // NewClient returns a client of a service at a URL that ParseURL has accepted. settings is the
 // name of the settings address and secret, such as filter.hook. example is a valid response, for
-// error messages.
-func NewClient(settings string, u *url.URL, secretFile string, inFlight int, example string) (*Client, error) {
+// error messages. network may be nil.
+func NewClient(settings string, u *url.URL, secretFile string, inFlight int, example string, network *outbound.Network) (*Client, error) {
 	secrets, err := readSecrets(secretFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s.secret: %w", settings, err)
 	}
 
 	// Each connection's address is checked, because a name may resolve differently later.
-	encrypted := u.Scheme == "https"
-	dialer := &net.Dialer{Timeout: MaxDeadline, Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return err
-		}
-		if err := permit(to.Addr(), encrypted); err != nil {
+	guard := func(ip netip.Addr, encrypted bool) error {
+		if err := permit(ip, encrypted); err != nil {
 			return fmt.Errorf("%s.address resolves to a forbidden address: %w", settings, err)
 		}
 		return nil
-	}}
+	}
 
 	c := &Client{settings: settings, example: example, url: u, secrets: secrets}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.client = &http.Client{
-		// Unlike the default transport, this one ignores proxy variables: such a proxy is for traffic
-		// that leaves the cluster, and the guard would only see the proxy's address.
-		Transport: &http.Transport{
-			DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: MaxDeadline, DisableCompression: true,
-			// Every request may keep its connection, so that the next ones need no handshake.
-			MaxIdleConns: inFlight, MaxIdleConnsPerHost: inFlight, IdleConnTimeout: idleTimeout,
-			MaxResponseHeaderBytes: maxResponseHeader,
-			// All requests share one HTTP/2 connection. Without pings, they would keep using it for
-			// minutes after the network has lost it.
-			HTTP2: &http.HTTP2Config{SendPingTimeout: MaxDeadline, PingTimeout: MaxDeadline},
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	c.client = outbound.NewClient(outbound.Options{
+		Network:                network,
+		Guard:                  guard,
+		HTTP2:                  true,
+		PingTimeout:            MaxDeadline,
+		DialTimeout:            MaxDeadline,
+		TLSHandshakeTimeout:    MaxDeadline,
+		MaxResponseHeaderBytes: maxResponseHeader,
+		DisableCompression:     true,
+
+		// Every request may keep its connection, so that the next ones need no handshake.
+		MaxIdleConns:        inFlight,
+		MaxIdleConnsPerHost: inFlight,
+		IdleConnTimeout:     idleTimeout,
+	})
 	return c, nil
 }
 

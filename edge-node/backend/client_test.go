@@ -18,6 +18,9 @@ import (
 	"testing"
 
 	official "github.com/standard-webhooks/standard-webhooks/libraries/go"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
+	"github.com/barrage-im/barrage/protocol/peer/outbound/outboundtest"
 )
 
 var secretText = secretOf("s")
@@ -37,11 +40,16 @@ func secretFile(t *testing.T, text string) string {
 
 func newClient(t *testing.T, address, secrets string) *Client {
 	t.Helper()
+	return newClientIn(t, nil, address, secrets)
+}
+
+func newClientIn(t *testing.T, network *outbound.Network, address, secrets string) *Client {
+	t.Helper()
 	u, err := url.Parse(address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := NewClient("test", u, secretFile(t, secrets), 4, `{"ok":true}`)
+	c, err := NewClient("test", u, secretFile(t, secrets), 4, `{"ok":true}`, network)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,12 +101,8 @@ func TestHTTPSConnectionsAreKept(t *testing.T) {
 		if post(t, newClient(t, server.URL, secretText)) == nil {
 			t.Error("a certificate of an unknown authority was accepted")
 		}
-		c := newClient(t, server.URL, secretText)
-		trusting, ok := server.Client().Transport.(*http.Transport)
-		if !ok {
-			t.Fatal("the test's client has another transport")
-		}
-		c.client.Transport.(*http.Transport).TLSClientConfig = trusting.TLSClientConfig.Clone()
+		network := outboundtest.Load(t, outbound.Config{CA: outboundtest.CAFile(t, server)})
+		c := newClientIn(t, network, server.URL, secretText)
 		before := connections.Load()
 		for range 20 {
 			if err := post(t, c); err != nil {

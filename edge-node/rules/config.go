@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // Limits of the configuration.
@@ -33,6 +34,9 @@ type HookConfig struct {
 	TLS      string        `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key for the connection to a barrage.hook.v1 service; the service needs a certificate of role hook; empty: plaintext, only allowed on loopback"`
 	Deadline time.Duration `yaml:"deadline" help:"timeout of a request to the moderation hook"`
 	InFlight int           `yaml:"in_flight" help:"concurrent requests to the moderation hook; further ones wait, or are rejected as overloaded"`
+
+	// Network is set by the process, from its section outbound.
+	Network *outbound.Network
 }
 
 // Default has no keys and no moderation hook.
@@ -63,7 +67,7 @@ func (c HookConfig) validate() (errs []error) {
 	errs = append(errs, backend.Limits{Deadline: c.Deadline, InFlight: c.InFlight}.Validate("hook.")...)
 	if backend.IsURL(c.Address) {
 		if c.TLS != "" {
-			bad("hook.tls is for gRPC services: remove it. A URL with https needs a certificate that this machine trusts; SSL_CERT_FILE adds authorities")
+			bad("hook.tls is for gRPC services: remove it. For a URL with a private CA, set outbound.ca")
 		}
 		return append(errs, backend.ValidateURL("hook.", c.Address, c.Secret)...)
 	}

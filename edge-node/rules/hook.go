@@ -91,7 +91,7 @@ func newService(cfg HookConfig, log *slog.Logger) (service checkService, name st
 	if err != nil {
 		return nil, "", err
 	}
-	client, err := backend.NewClient("filter.hook", u, cfg.Secret, cfg.InFlight, `{"verdict":"pass"}`)
+	client, err := backend.NewClient("filter.hook", u, cfg.Secret, cfg.InFlight, `{"verdict":"pass"}`, cfg.Network)
 	if err != nil {
 		return nil, "", err
 	}

@@ -71,7 +71,7 @@ func New(cfg Config, log *slog.Logger) (*Verifier, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	tokens, err := verify.New(verify.Options{Issuers: cfg.all(), Leeway: verify.DefaultLeeway, AnyAddress: true, Now: time.Now}, log)
+	tokens, err := verify.New(verify.Options{Issuers: cfg.all(), Leeway: verify.DefaultLeeway, AnyAddress: true, Network: cfg.Network, Now: time.Now}, log)
 	if err != nil {
 		return nil, err
 	}

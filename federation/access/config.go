@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
@@ -15,6 +16,9 @@ const fetchEvery = 5 * time.Minute
 type Config struct {
 	keys.Issuer `yaml:",inline"`
 	Issuers     []keys.Issuer `yaml:"issuers" help:"additional issuers, each with issuer, audience, keys, jwks_file, jwks_url"`
+
+	// Network is set by the process, from its section outbound.
+	Network *outbound.Network
 }
 
 func (c Config) all() []keys.Issuer { return keys.Issuers(c.Issuer, c.Issuers, fetchEvery) }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/format/outlook"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -38,10 +39,7 @@ type Relay struct {
 
 // Run copies until ctx ends.
 func (r Relay) Run(ctx context.Context) {
-	client := &http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	client := outbound.NewClient(outbound.Options{DisableKeepAlives: true})
 	var wg sync.WaitGroup
 	for _, address := range r.Predictors {
 		wg.Go(func() { r.follow(ctx, client, address) })

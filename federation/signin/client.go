@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/format/textfile"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -34,18 +35,16 @@ type client struct {
 }
 
 func newClient(cfg Config, log *slog.Logger) (*client, error) {
-	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+	options := outbound.Options{Network: cfg.Network, ProxyFromEnvironment: true, HTTP2: true, Timeout: callTimeout, DisableKeepAlives: true}
 	if cfg.CA != "" {
-		var err error
-		if secure.RootCAs, err = pki.LoadRoots(cfg.CA); err != nil {
+		roots, err := pki.LoadRoots(cfg.CA)
+		if err != nil {
 			return nil, fmt.Errorf("oidc.ca: %w", err)
 		}
+		options.TLS = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
+		options.RootsSetting = "oidc.ca"
 	}
-	c := &client{cfg, log, &http.Client{
-		Timeout:       callTimeout,
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true, ForceAttemptHTTP2: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	c := &client{cfg, log, outbound.NewClient(options)}
 
 	// Read the secret once now, so that a wrong file is reported at startup and not at the first sign-in.
 	_, err := c.secret()

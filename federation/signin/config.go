@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/access"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
@@ -22,7 +23,7 @@ type Config struct {
 	Issuer      string        `yaml:"issuer" value:"URL" help:"issuer of the OpenID Connect provider for the console's sign-in; empty: only tokens"`
 	ClientID    string        `yaml:"client_id" value:"ID" help:"id of the client at the provider, whose redirect URI is the console's address"`
 	SecretFile  string        `yaml:"client_secret_file" value:"FILE" help:"file with the client's secret; empty: a public client"`
-	CA          string        `yaml:"ca" value:"FILE" help:"certificate authorities (PEM) of the provider; empty: those of the system"`
+	CA          string        `yaml:"ca" value:"FILE" help:"certificate authorities (PEM) of the provider, instead of all others; empty: outbound.ca and those of the system"`
 	Scopes      []string      `yaml:"scopes" help:"scopes to ask for, besides openid; add groups only if the provider has such a scope"`
 	GroupsClaim string        `yaml:"groups_claim" value:"CLAIM" help:"claim with the groups, in the ID token or in userinfo; use dots for a nested claim, as in realm_access.roles"`
 	UserClaim   string        `yaml:"user_claim" value:"CLAIM" help:"claim that names the person in the audit log; empty: the first usable one of email, preferred_username and sub"`
@@ -30,6 +31,9 @@ type Config struct {
 	Roles       Roles         `yaml:"roles"`
 
 	TrustedAudiences []string `yaml:"trusted_audiences" help:"audiences that an ID token may have besides client_id; a token with any other is refused"`
+
+	// Network is set by the process, from its section outbound.
+	Network *outbound.Network
 }
 
 // Roles lists the groups of each role. A user has the highest role that one of their groups gives.

@@ -1,74 +1,23 @@
 package webhook
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
-	"time"
 
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 )
 
-// dialTimeout limits the attempt to connect to one IP address.
-const dialTimeout = 5 * time.Second
-
-// A guard opens the connections to receivers. It checks the IP address of each, after the name
-// was resolved, so that a webhook cannot reach services that trust this machine, such as the
-// metadata service of a cloud.
+// A guard checks the IP address of each receiver, after its name was resolved, so that a webhook cannot
+// reach services that trust this machine or its proxy, such as the metadata service of a cloud.
 type guard struct {
 	private, loopback bool // whether such addresses are allowed
-	resolve           func(ctx context.Context, network, host string) ([]netip.Addr, error)
-	dial              func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-func newGuard(cfg Config) *guard {
-	return &guard{
-		private: cfg.Private, loopback: cfg.Loopback,
-		resolve: net.DefaultResolver.LookupNetIP,
-		dial:    (&net.Dialer{Timeout: dialTimeout}).DialContext,
-	}
-}
+func newGuard(cfg Config) *guard { return &guard{private: cfg.Private, loopback: cfg.Loopback} }
 
 // errGuarded marks connections that the guard has refused.
 var errGuarded = errors.New("webhooks may not lead there")
-
-// unencryptedKey is the context key that tells the guard that a request uses http instead of https.
-type unencryptedKey struct{}
-
-// DialContext connects to the first permitted address that responds.
-func (g *guard) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return nil, err
-	}
-	var addresses []netip.Addr
-	if ip, err := netip.ParseAddr(host); err == nil {
-		addresses = []netip.Addr{ip}
-	} else if addresses, err = g.resolve(ctx, "ip", host); err != nil {
-		return nil, err
-	}
-
-	unencrypted, _ := ctx.Value(unencryptedKey{}).(bool)
-	var errs []error
-	for _, ip := range addresses {
-		if err := g.check(ip, unencrypted); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		conn, err := g.dial(ctx, network, net.JoinHostPort(ip.Unmap().String(), port))
-		if err == nil {
-			return conn, nil
-		}
-		errs = append(errs, err)
-	}
-
-	if len(errs) == 0 {
-		return nil, fmt.Errorf("the name %s has no IP address", host)
-	}
-	return nil, errors.Join(errs...)
-}
 
 var (
 	thisNet  = netip.MustParsePrefix("0.0.0.0/8")
@@ -79,8 +28,8 @@ var (
 	sixToFour  = netip.MustParsePrefix("2002::/16")
 )
 
-// check refuses an address that webhooks must not reach.
-func (g *guard) check(ip netip.Addr, unencrypted bool) error {
+// check refuses an address that webhooks must not reach. It is an outbound.Guard.
+func (g *guard) check(ip netip.Addr, encrypted bool) error {
 	ip = innermost(ip)
 	refuse := func(why string) error { return fmt.Errorf("%w: %s is %s", errGuarded, ip, why) }
 	switch scope := dialer.ScopeOf(ip); {
@@ -94,7 +43,7 @@ func (g *guard) check(ip netip.Addr, unencrypted bool) error {
 		if !g.private {
 			return refuse("in a private network; to allow these, set webhooks.private of barrage federation")
 		}
-	case unencrypted:
+	case !encrypted:
 		return refuse("in a public network, where others can read http; use https")
 	}
 	return nil

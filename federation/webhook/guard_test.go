@@ -4,12 +4,19 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
-	"strings"
+	"net/url"
+	"slices"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
+	"github.com/barrage-im/barrage/protocol/peer/outbound/outboundtest"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// TestGuardChecksAddresses: no address is connected to here. The guard's dialer only
+// TestGuardChecksAddresses: no address is connected to here. The client's dialer only
 // records them.
 func TestGuardChecksAddresses(t *testing.T) {
 	const (
@@ -52,11 +59,11 @@ func TestGuardChecksAddresses(t *testing.T) {
 			allowed := when == always || when == withPrivate && cfg.Private || when == withLoopback && cfg.Loopback
 			for _, byName := range []bool{false, true} {
 				var dialled []string
-				g := newGuard(cfg)
-				g.resolve = func(context.Context, string, string) ([]netip.Addr, error) {
+				options := clientOptions(cfg)
+				options.Lookup = func(context.Context, string, string) ([]netip.Addr, error) {
 					return []netip.Addr{netip.MustParseAddr(ip)}, nil
 				}
-				g.dial = func(_ context.Context, _, address string) (net.Conn, error) {
+				options.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
 					dialled = append(dialled, address)
 					return nil, errors.New("recorded")
 				}
@@ -64,7 +71,8 @@ func TestGuardChecksAddresses(t *testing.T) {
 				if byName {
 					host = "hooks.example.com"
 				}
-				_, err := g.DialContext(t.Context(), "tcp", net.JoinHostPort(host, "443"))
+				receiver := url.URL{Scheme: "https", Host: net.JoinHostPort(host, "443")}
+				err := postOnce(t, options, receiver.String()).err
 				if allowed != (len(dialled) == 1) || allowed == errors.Is(err, errGuarded) {
 					t.Errorf("%s, by name: %t, %+v: connected to %q: %v", ip, byName, cfg, dialled, err)
 				}
@@ -73,27 +81,49 @@ func TestGuardChecksAddresses(t *testing.T) {
 	}
 }
 
-// TestGuardSkipsForbiddenAddress: a name may also have addresses that are permitted.
-func TestGuardSkipsForbiddenAddress(t *testing.T) {
-	g := newGuard(Config{})
-	g.resolve = func(context.Context, string, string) ([]netip.Addr, error) {
-		return []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("192.0.2.1")}, nil
-	}
-	ours, theirs := net.Pipe()
-	defer theirs.Close()
-	g.dial = func(_ context.Context, _, address string) (net.Conn, error) {
-		if address != "192.0.2.1:443" {
-			t.Errorf("connected to %s", address)
-		}
-		return ours, nil
-	}
-	conn, err := g.DialContext(t.Context(), "tcp", "hooks.example.com:443")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	unencrypted := context.WithValue(t.Context(), unencryptedKey{}, true)
-	if _, err := g.DialContext(unencrypted, "tcp", "hooks.example.com:80"); err == nil || !strings.Contains(err.Error(), "use https") {
-		t.Errorf("http in a public network: %v", err)
+func postOnce(t *testing.T, options outbound.Options, address string) outcome {
+	p := newPoster(options)
+	defer p.close()
+	return p.post(t.Context(), &rpc.Webhook{Url: address}, "msg_1", []byte("{}"), nil)
+}
+
+// The proxy is on loopback, which the guard forbids for receivers. All its tunnels lead to the test's own server.
+func TestGuardChecksReceiverBehindProxy(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+
+	for _, c := range []struct {
+		name      string
+		url       string
+		addresses []string // of the URL's name
+		private   bool
+		want      string
+		tunnels   []string
+	}{
+		{"public", "https://hooks.example.com", []string{"192.0.2.1"}, false, resultOK, []string{"192.0.2.1:443"}},
+		{"private by name", "https://hooks.example.com", []string{"10.0.0.1"}, false, resultForbidden, nil},
+		{"private by address", "https://10.0.0.1", nil, false, resultForbidden, nil},
+		{"private and allowed", "https://hooks.example.com", []string{"10.0.0.1"}, true, resultOK, []string{"10.0.0.1:443"}},
+		{"private and public", "https://hooks.example.com", []string{"10.0.0.1", "192.0.2.1"}, false, resultOK, []string{"192.0.2.1:443"}},
+		{"loopback by name", "https://hooks.example.com", []string{"127.0.0.1"}, true, resultForbidden, nil},
+		{"public without TLS", "http://hooks.example.com", []string{"192.0.2.1"}, true, resultForbidden, nil},
+		{"unresolved", "https://hooks.example.com", nil, true, resultUnreachable, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			proxy := outboundtest.NewProxy(t, server.Listener.Addr().String(), (*httptest.Server).Start)
+			network := outboundtest.Load(t, outbound.Config{Proxy: proxy.URL(), CA: outboundtest.CAFile(t, server)})
+
+			options := clientOptions(Config{Private: c.private, Network: network})
+			options.Lookup = outboundtest.Resolver(c.addresses...)
+			options.Dial = proxy.DialOnlyProxy
+			got := postOnce(t, options, c.url)
+
+			if got.result != c.want {
+				t.Errorf("got %s (%v), want %s", got.result, got.err, c.want)
+			}
+			if tunnels := proxy.Destinations(); !slices.Equal(tunnels, c.tunnels) {
+				t.Errorf("the proxy was asked for %q, want %q", tunnels, c.tunnels)
+			}
+		})
 	}
 }

@@ -9,18 +9,20 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 const (
 	// postTimeout limits an attempt, from the connection to the end of the response.
 	postTimeout = 20 * time.Second
+	// dialTimeout limits the attempt to connect to one IP address.
+	dialTimeout = 5 * time.Second
 	// maxResponseBytes is how much of a response is read, in bytes. Only its status counts.
 	maxResponseBytes = 16 << 10
 	// maxRetryAfter limits what a receiver may request, so that a wrong unit does not
@@ -32,21 +34,23 @@ const (
 // A poster makes the requests, both deliveries and tests.
 type poster struct{ client *http.Client }
 
-func newPoster(g *guard) *poster {
-	return &poster{&http.Client{
-		Timeout: postTimeout,
-		// The default transport would use a proxy from the environment, and the guard
-		// would then check the proxy's address instead of the receiver's.
-		Transport: &http.Transport{
-			DialContext: g.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: postTimeout / 2,
-			MaxIdleConnsPerHost: maxPosts, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponseBytes,
-			// Requests to one receiver may share an HTTP/2 connection. Without pings, they would keep
-			// using it for minutes after the network has lost it.
-			HTTP2: &http.HTTP2Config{SendPingTimeout: postTimeout, PingTimeout: postTimeout},
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+// clientOptions returns the options of a poster's client.
+func clientOptions(cfg Config) outbound.Options {
+	return outbound.Options{
+		Network:                cfg.Network,
+		Guard:                  newGuard(cfg).check,
+		HTTP2:                  true,
+		PingTimeout:            postTimeout,
+		Timeout:                postTimeout,
+		DialTimeout:            dialTimeout,
+		TLSHandshakeTimeout:    postTimeout / 2,
+		IdleConnTimeout:        idleTimeout,
+		MaxIdleConnsPerHost:    maxPosts,
+		MaxResponseHeaderBytes: maxResponseBytes,
+	}
 }
+
+func newPoster(o outbound.Options) *poster { return &poster{outbound.NewClient(o)} }
 
 func (p *poster) close() { p.client.CloseIdleConnections() }
 
@@ -81,9 +85,6 @@ func (p *poster) post(ctx context.Context, w *rpc.Webhook, id string, body []byt
 }
 
 func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte, pairs []signature.SigningKey) outcome {
-	if strings.HasPrefix(w.GetUrl(), "http:") {
-		ctx = context.WithValue(ctx, unencryptedKey{}, true)
-	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.GetUrl(), bytes.NewReader(body))
 	if err != nil {
 		return outcome{result: resultUnreachable, err: errors.New("the URL is malformed; set it again")} // err quotes it

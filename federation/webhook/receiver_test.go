@@ -156,7 +156,10 @@ func processWith(t *testing.T, cfg Config, core *fakeCore, n *network) (s *Servi
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.guard.resolve, s.guard.dial = n.resolve, n.dial
+	options := clientOptions(cfg)
+	options.Lookup = n.resolve
+	options.Dial = n.dial
+	s.poster = newPoster(options)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()

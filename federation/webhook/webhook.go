@@ -80,7 +80,7 @@ func New(cfg Config, state Cluster, streams Streams, core Core, log *slog.Logger
 		cfg: cfg, cluster: state, streams: streams, core: core, guard: newGuard(cfg), log: log, metrics: newMetrics(registry), chance: rand.Float64,
 		targets: map[string]*target{},
 	}
-	s.poster = newPoster(s.guard)
+	s.poster = newPoster(clientOptions(cfg))
 	if cfg.Secret != "" {
 		var err error
 		if s.keys, err = readKeys(cfg.Secret); err != nil {

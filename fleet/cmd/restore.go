@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 type restoreFlags struct {
@@ -35,6 +36,8 @@ type restoreFlags struct {
 	Release     string `yaml:"release" value:"NAME" help:"restore this Helm release, instead of the fleet in FILE"`
 	Namespace   string `yaml:"namespace" value:"NAME" help:"namespace of the release; empty: that of the kubeconfig's context"`
 	KubeContext string `yaml:"kube_context" value:"NAME" help:"the kubeconfig's context for the release; empty: the current one"`
+
+	Outbound outbound.Flags `yaml:"outbound"`
 }
 
 func defaultRestore() restoreFlags { return restoreFlags{Timeout: 5 * time.Minute} }
@@ -71,6 +74,10 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 	if r.Sources, err = o.sources(); err != nil {
 		return &ops.UsageError{Err: err}
 	}
+	network, err := o.Outbound.Load()
+	if err != nil {
+		return &ops.UsageError{Err: err}
+	}
 	if r.Clusters, err = o.clusters(call); err != nil {
 		return &ops.UsageError{Err: err}
 	}
@@ -90,7 +97,7 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 		}
 		defer func() { _ = os.RemoveAll(scratch) }()
 		call.Progressf("downloading backups")
-		if r.Sources.Local, err = downloadBackups(ctx, o.From, scratch); err != nil {
+		if r.Sources.Local, err = downloadBackups(ctx, o.From, scratch, network); err != nil {
 			return err
 		}
 	}
@@ -109,9 +116,9 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 }
 
 // downloadBackups returns the files of all sources. Those in buckets are downloaded into scratch.
-func downloadBackups(ctx context.Context, sources []string, scratch string) (all []location.File, _ error) {
+func downloadBackups(ctx context.Context, sources []string, scratch string, network *outbound.Network) (all []location.File, _ error) {
 	for _, name := range sources {
-		files, err := location.Find(ctx, name, nil, scratch)
+		files, err := location.Find(ctx, name, nil, scratch, network)
 		if err != nil {
 			return nil, err
 		}

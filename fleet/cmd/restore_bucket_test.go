@@ -29,7 +29,7 @@ func TestRestoreDownloadsFromBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := downloadBackups(t.Context(), sources.Files, t.TempDir())
+	files, err := downloadBackups(t.Context(), sources.Files, t.TempDir(), nil)
 	if err != nil || len(files) != 2 || files[1].Path() != "restore.go" {
 		t.Fatalf("got %v, %v; want a download and the local file", files, err)
 	}

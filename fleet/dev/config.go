@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // Config is the configuration of "barrage dev".
@@ -30,6 +31,7 @@ type Config struct {
 
 	Admission admission.Config `yaml:"admission"`
 	Hook      rules.HookConfig `yaml:"hook"`
+	Outbound  outbound.Config  `yaml:"outbound"`
 
 	json bool // the greeting is for a script
 }

@@ -41,6 +41,7 @@ func (f *federation) startConsole(ctx context.Context) error {
 	cfg.TLS = dir
 	cfg.Core = nil
 	cfg.Auth.Keys = []string{token.EdDSA + ":" + publicKeyPath}
+	cfg.Outbound = f.cfg.Outbound
 	cfg.Webhooks = webhook.Config{Secret: filepath.Join(dir, "webhooks.secret"), Private: true, Loopback: true}
 
 	// The keys of webhooks are derived from this secret. It stays the same after a restart,

@@ -248,6 +248,7 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	cfg.Tracing = f.cfg.Tracing
 	cfg.Admission = f.cfg.Admission
 	cfg.Filter.Hook = f.cfg.Hook
+	cfg.Outbound = f.cfg.Outbound
 
 	cfg.Listen.HTTP = s.http
 	cfg.Listen.TCP = s.tcp

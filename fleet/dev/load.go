@@ -20,7 +20,9 @@ func (c Config) CheckFiles() (warnings []string, err error) {
 				return fmt.Errorf("%s: %w", flag, err)
 			}
 		}
-		return errors.Join(c.checkData(), c.Admission.Check(), rules.Config{Hook: c.Hook}.Check(log))
+
+		_, networkErr := c.Outbound.Load()
+		return errors.Join(c.checkData(), networkErr, c.Admission.Check(), rules.Config{Hook: c.Hook}.Check(log))
 	})
 }
 

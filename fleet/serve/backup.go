@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/core/backup/job"
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -56,12 +57,17 @@ func (c BackupConfig) Validate() error {
 func (c BackupConfig) target() string { return strings.TrimSuffix(c.To, "/") + "/" }
 
 // store takes one backup from a core node.
-func (c BackupConfig) store(ctx context.Context, node operator.Options, warnings io.Writer) (*job.Stored, error) {
+func (c BackupConfig) store(ctx context.Context, node operator.Options, egress outbound.Config, warnings io.Writer) (*job.Stored, error) {
 	recipients, err := location.ParseRecipients(c.EncryptTo)
 	if err != nil {
 		return nil, err
 	}
-	target := location.Target{Name: c.target(), Keep: c.Keep, Recipients: recipients}
+	network, err := egress.Load()
+	if err != nil {
+		return nil, err
+	}
+
+	target := location.Target{Name: c.target(), Keep: c.Keep, Recipients: recipients, Network: network}
 	if err := target.Check(); err != nil {
 		return nil, err
 	}
@@ -148,7 +154,7 @@ func (b backupSchedule) take(ctx context.Context, log *slog.Logger) (stored bool
 	}
 
 	var warnings strings.Builder
-	result, err := c.store(ctx, b.operator(), &warnings)
+	result, err := c.store(ctx, b.operator(), b.cfg.Outbound, &warnings)
 	if err != nil {
 		return false, fmt.Errorf("the backup to %s failed: %w", c.To, err)
 	}

@@ -66,6 +66,7 @@ func (c Config) load() (parts, error) {
 
 	edge := p.edge("")
 	console := p.console()
+	console.Outbound.CA = "" // the edge has the same file, and reports its errors
 	if m.Stage == stageDone {
 		errs = append(errs, checkKeys(m))
 	} else {

@@ -26,6 +26,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -71,6 +72,7 @@ type Config struct {
 type Shared struct {
 	Listen    edgenode.Listen  `yaml:"listen"`
 	Proxy     proxy.Config     `yaml:"proxy"`
+	Outbound  outbound.Config  `yaml:"outbound"`
 	Auth      auth.Config      `yaml:"auth"`
 	Limits    edgenode.Limits  `yaml:"limits"`
 	Heartbeat monitor.Config   `yaml:"heartbeat"`

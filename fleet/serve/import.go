@@ -127,8 +127,13 @@ func (x importer) restoreFrom(ctx context.Context, sources []string) error {
 		return ops.Usagef("restore names no source; give a backup or a core directory")
 	}
 
+	network, err := x.cfg.Outbound.Load()
+	if err != nil {
+		return err
+	}
+
 	request := job.Restore{
-		From: sources, IdentityFile: x.cfg.Identity, Time: x.cfg.RestoreTime,
+		From: sources, IdentityFile: x.cfg.Identity, Time: x.cfg.RestoreTime, Network: network,
 		Data: x.m.path(coreDir), Node: x.m.Name, Advertise: x.advertisedCore(),
 		Stdin: os.Stdin, Reporter: jobReporter{"barrage core restore", x.out}, PlanOutput: x.out,
 	}
@@ -136,7 +141,7 @@ func (x importer) restoreFrom(ctx context.Context, sources []string) error {
 		return &ops.UsageError{Err: err}
 	}
 
-	_, err := request.Run(ctx)
+	_, err = request.Run(ctx)
 	if fork, ok := errors.AsType[*restore.ForkError](err); ok {
 		fork.Flag = "--restore"
 		return &ops.UsageError{Err: fork}

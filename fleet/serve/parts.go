@@ -79,6 +79,7 @@ func (p parts) edge(acmeFile string) edgenode.Config {
 	edge.Listen = p.listen()
 	edge.Advertise = p.endpoints()
 	edge.Proxy = settings.Proxy
+	edge.Outbound = settings.Outbound
 	edge.Drain = settings.Drain
 	edge.MemoryBudget = settings.MemoryBudget
 
@@ -162,6 +163,7 @@ func (p parts) console() federation.Config {
 	console.CoreAliases = map[string]string{p.advertisedCore(): p.localCore()}
 
 	console.Auth.Keys = []string{token.EdDSA + ":" + p.m.keyPath(adminPublic)}
+	console.Outbound = p.cfg.Outbound
 	console.OIDC = p.cfg.OIDC
 	console.Webhooks = p.cfg.Webhooks
 	console.Webhooks.Secret = cmp.Or(console.Webhooks.Secret, p.m.keyPath(webhookSecret))

@@ -97,6 +97,9 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, stdout io
 	s.status.SetReady("machine", errors.New("starting"))
 
 	if cfg.tlsMode() == tlsACME {
+		if cfg.ACME.Network, err = cfg.Outbound.Load(); err != nil {
+			return err
+		}
 		s.acme, err = acme.Open(ctx, cfg.ACME, cfg.Domain, s.m.path(acmeDir), s.log)
 		if err != nil {
 			return err

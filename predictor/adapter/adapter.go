@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/kubeconf"
+	"github.com/barrage-im/barrage/protocol/peer/httpserver"
 )
 
 // The metrics: the load for which capacity is needed, and the current load.
@@ -83,14 +84,13 @@ func Listen(ctx context.Context, cfg Config, region string, published Published,
 		return nil, fmt.Errorf("external metrics listener: %w", err)
 	}
 
-	var protocols http.Protocols // not HTTP/2, so that each connection has only one request at a time
-	protocols.SetHTTP1(true)
 	log.Info("external metrics listener", "address", ln.Addr().String(), "open", cfg.Open)
-	return &Server{listener: ln, guard: g, http: &http.Server{
-		Handler: newHandler(g, metrics{region, published}), TLSConfig: secure, Protocols: &protocols,
+	server := httpserver.New(newHandler(g, metrics{region, published}), httpserver.Options{
+		Log: log, FaultLevel: slog.LevelDebug, TLS: secure,
+		OnlyHTTP1:      true, // so that each connection has only one request at a time
 		MaxHeaderBytes: maxHeader, ReadHeaderTimeout: headerWithin, ReadTimeout: requestWithin, WriteTimeout: requestWithin, IdleTimeout: idleWithin,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-	}}, nil
+	})
+	return &Server{listener: ln, guard: g, http: server}, nil
 }
 
 // Addr returns the address of the listener.

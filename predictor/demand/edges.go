@@ -133,7 +133,7 @@ func (e *edges) unready(ctx context.Context, page string) bool {
 	if err != nil {
 		return false
 	}
-	response, err := e.client().Do(r)
+	response, err := e.client.Do(r)
 	if err != nil {
 		return false
 	}
@@ -175,7 +175,7 @@ func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 	}
 	r.Header.Set("Accept", "text/plain;version=0.0.4")
 
-	response, err := e.client().Do(r)
+	response, err := e.client.Do(r)
 	if err != nil {
 		return reading{}, requestError(ctx, err, "edge "+page)
 	}

@@ -38,7 +38,7 @@ func cannedPrometheus(f *testing.F, cfg Config) (*prometheus, *canned) {
 		f.Fatal(err)
 	}
 	c := &canned{}
-	p.inner.RegisterProtocol("canned", c)
+	p.inner = c
 	return p, c
 }
 
@@ -178,7 +178,7 @@ func FuzzEdgePage(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		e.inner.RegisterProtocol("canned", c)
+		e.inner = c
 		return e
 	}
 	single, double := edgesOf(cannedURL+"/a"), edgesOf(cannedURL+"/a", cannedURL+"/b")

@@ -32,7 +32,7 @@ func newPrometheus(cfg Config) (*prometheus, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := api.NewClient(api.Config{Address: cfg.Prometheus, Client: transport.client()})
+	client, err := api.NewClient(api.Config{Address: cfg.Prometheus, Client: transport.client})
 	if err != nil {
 		return nil, fmt.Errorf("prometheus: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/format/textfile"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -26,37 +27,40 @@ const (
 // responses.
 type transport struct {
 	clocks
-	inner *http.Transport
-	cfg   Config
+	client    *http.Client // its requests pass through RoundTrip
+	inner     http.RoundTripper
+	closeIdle func()
+	cfg       Config
 }
 
 func newTransport(cfg Config) (*transport, error) {
-	t := &http.Transport{
-		DialContext:            (&net.Dialer{Timeout: cfg.Timeout, KeepAlive: 30 * time.Second}).DialContext,
-		TLSHandshakeTimeout:    cfg.Timeout,
-		ResponseHeaderTimeout:  cfg.Timeout,
-		IdleConnTimeout:        2 * time.Minute,
-		MaxIdleConnsPerHost:    1,
-		MaxResponseHeaderBytes: maxHeaders,
-		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12, ServerName: cfg.ServerName},
-	}
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: cfg.ServerName}
 	if cfg.CAFile != "" {
 		pool, err := pki.LoadRoots(cfg.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("ca_file: %w", err)
 		}
-		t.TLSClientConfig.RootCAs = pool
+		tlsConfig.RootCAs = pool
 	}
-	return &transport{inner: t, cfg: cfg}, nil
+
+	// It follows no redirects, because the credentials are only for this server.
+	plain := outbound.NewClient(outbound.Options{
+		TLS:                    tlsConfig,
+		DialTimeout:            cfg.Timeout,
+		TLSHandshakeTimeout:    cfg.Timeout,
+		ResponseHeaderTimeout:  cfg.Timeout,
+		IdleConnTimeout:        2 * time.Minute,
+		MaxIdleConnsPerHost:    1,
+		MaxResponseHeaderBytes: maxHeaders,
+	})
+
+	t := &transport{client: new(*plain), inner: plain.Transport, closeIdle: plain.CloseIdleConnections, cfg: cfg}
+	t.client.Transport = t
+	return t, nil
 }
 
 // Close implements Source.
-func (t *transport) Close() { t.inner.CloseIdleConnections() }
-
-// client follows no redirects, because the credentials are only for this server.
-func (t *transport) client() *http.Client {
-	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-}
+func (t *transport) Close() { t.closeIdle() }
 
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())

@@ -18,6 +18,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/barrage-im/barrage/protocol/peer/httpserver"
 )
 
 const (
@@ -104,13 +106,13 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 		return nil, fmt.Errorf("%w; set another address with --ops-listen, or off", err)
 	}
 	o.listener = ln
-	o.server = &http.Server{
-		Handler:           o.pages,
+	o.server = httpserver.New(o.pages, httpserver.Options{
+		Log:               log,
+		FaultLevel:        slog.LevelDebug,
 		ReadHeaderTimeout: headerTimeout,
 		MaxHeaderBytes:    headerBytes,
 		IdleTimeout:       idleTimeout,
-		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-	}
+	})
 
 	go func() {
 		defer close(o.served)

@@ -2,14 +2,14 @@ package transport
 
 import (
 	"context"
-	"io"
-	"log"
 	"net"
 	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/peer/httpserver"
 )
 
 // MaxHeader bounds a request's headers, in bytes. That is enough for the cookies of a
@@ -26,24 +26,21 @@ type HTTPConn interface {
 // HTTP/1 requests without a body, and bounds headers and times. HTTP/2 is off because
 // WebSocket over extended CONNECT would allow many connections behind one limit. Bodies
 // are refused because a proxy and this server could disagree on where the next request
-// begins.
+// begins. The panic of a handler is logged to slog.Default.
 func NewHTTPServer(handler http.Handler) *http.Server { return NewHTTPServerWithPost(handler) }
 
 // NewHTTPServerWithPost is NewHTTPServer, but a POST to one of postPaths may have a body. Its connection ends with the
 // response, so there is no next request. The handler must bound the body.
 func NewHTTPServerWithPost(handler http.Handler, postPaths ...string) *http.Server {
-	s := &http.Server{
-		Handler:           withoutBody(handler, postPaths),
+	// Faults of unknown clients are counted, not logged.
+	return httpserver.New(withoutBody(handler, postPaths), httpserver.Options{
+		OnlyHTTP1:         true,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       15 * time.Second, // the WebSocket handshake removes it
 		WriteTimeout:      15 * time.Second,
 		IdleTimeout:       30 * time.Second,
-		MaxHeaderBytes:    MaxHeader - 4096,           // net/http adds 4096
-		ErrorLog:          log.New(io.Discard, "", 0), // faults of unknown clients are counted, not logged
-		Protocols:         new(http.Protocols),
-	}
-	s.Protocols.SetHTTP1(true)
-	return s
+		MaxHeaderBytes:    MaxHeader - 4096, // net/http adds 4096
+	})
 }
 
 // withoutBody responds to requests with a body, or with contradictory lengths, with 400 and

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/core/restore"
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // A Reporter shows a job's warnings and progress to the operator.
@@ -26,8 +27,8 @@ type Reporter interface {
 }
 
 // NewSources returns an empty set of sources. identityFile has the keys that decrypt them; empty: there are none.
-func NewSources(identityFile, scratch string, stdin io.Reader, reporter Reporter) (*restore.Sources, error) {
-	sources := &restore.Sources{Scratch: scratch, Stdin: stdin, Log: slog.New(warningHandler{reporter})}
+func NewSources(identityFile, scratch string, network *outbound.Network, stdin io.Reader, reporter Reporter) (*restore.Sources, error) {
+	sources := &restore.Sources{Scratch: scratch, Network: network, Stdin: stdin, Log: slog.New(warningHandler{reporter})}
 	if identityFile == "" {
 		return sources, nil
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -38,6 +39,7 @@ type Restore struct {
 	Erasures     []*rpc.Erasure // besides those that the sources have recorded
 	Abandon      []uint32       // shards that begin empty
 
+	Network  *outbound.Network // for buckets and URLs; may be nil
 	Stdin    io.Reader
 	Reporter Reporter
 	// PlanOutput gets the plan before Run carries it out.
@@ -122,7 +124,7 @@ func (r Restore) plan(ctx context.Context, scratch string, use func(*restore.Bui
 		return ops.Usagef("--time: %v", err)
 	}
 
-	sources, err := NewSources(r.IdentityFile, scratch, r.Stdin, r.Reporter)
+	sources, err := NewSources(r.IdentityFile, scratch, r.Network, r.Stdin, r.Reporter)
 	if err != nil {
 		return err
 	}

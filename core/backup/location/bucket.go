@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 const bucketScheme = "s3://"
@@ -76,7 +77,7 @@ func (b *bucketClient) list(ctx context.Context, progress func()) (catalog, erro
 }
 
 func (t Target) storeInBucket(ctx context.Context, h backup.Header, write func(io.Writer) error) (string, error) {
-	b, err := openBucket(t.Name)
+	b, err := openBucket(t.Name, t.Network)
 	if err != nil {
 		return "", err
 	}
@@ -104,8 +105,8 @@ func (t Target) storeInBucket(ctx context.Context, h backup.Header, write func(i
 }
 
 // findInBucket downloads one backup, or the newest of each series under a prefix.
-func findInBucket(ctx context.Context, name, scratch string) (files []File, _ error) {
-	b, err := openBucket(name)
+func findInBucket(ctx context.Context, name, scratch string, network *outbound.Network) (files []File, _ error) {
+	b, err := openBucket(name, network)
 	if err != nil {
 		return nil, err
 	}

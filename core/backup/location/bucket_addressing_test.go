@@ -13,7 +13,7 @@ func TestBucketAddressing(t *testing.T) {
 	t.Setenv("AWS_REGION", "region") // with it, signing a URL sends no request
 
 	addressOrError := func() string {
-		b, err := openBucket("s3://chat/")
+		b, err := openBucket("s3://chat/", nil)
 		if err != nil {
 			return err.Error()
 		}

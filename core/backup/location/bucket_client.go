@@ -12,12 +12,16 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 const (
 	awsEndpoint = "https://s3.amazonaws.com"
 	// metadataTimeout bounds a request for the machine's role. Outside a cloud, nothing responds.
 	metadataTimeout = 3 * time.Second
+	// agentTimeout bounds a request for the container's identity.
+	agentTimeout = time.Minute
 
 	credentialsRemedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the workload an identity"
 )
@@ -26,11 +30,11 @@ const (
 type bucketClient struct {
 	bucketPath
 
-	s3        *minio.Core
-	transport *http.Transport
+	s3     *minio.Core
+	client *http.Client
 }
 
-func openBucket(name string) (*bucketClient, error) {
+func openBucket(name string, network *outbound.Network) (*bucketClient, error) {
 	p, err := parseBucket(name)
 	if err != nil {
 		return nil, err
@@ -51,18 +55,40 @@ func openBucket(name string) (*bucketClient, error) {
 		return nil, err
 	}
 
-	transport, err := minio.DefaultTransport(true)
+	client, err := newS3Client(network)
 	if err != nil {
 		return nil, err
 	}
 	s3, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(provider), Secure: endpoint.Scheme == "https", Region: region, Transport: transport,
+		Creds: credentials.New(provider), Secure: endpoint.Scheme == "https", Region: region, Transport: client.Transport,
 		BucketLookup: lookup,
 	})
-	return &bucketClient{p, s3, transport}, err
+	return &bucketClient{p, s3, client}, err
 }
 
-func (b *bucketClient) close() { b.transport.CloseIdleConnections() }
+func (b *bucketClient) close() { b.client.CloseIdleConnections() }
+
+// newS3Client returns an HTTP client with the limits and the roots that the S3 library would choose. The library reads
+// SSL_CERT_FILE on every system, and Go only on some.
+func newS3Client(network *outbound.Network) (*http.Client, error) {
+	defaults, err := minio.DefaultTransport(true)
+	if err != nil {
+		return nil, err
+	}
+
+	return outbound.NewClient(outbound.Options{
+		Network:               network,
+		ProxyFromEnvironment:  true,
+		TLS:                   defaults.TLSClientConfig,
+		DialTimeout:           dialTimeout,
+		TLSHandshakeTimeout:   defaults.TLSHandshakeTimeout,
+		ResponseHeaderTimeout: defaults.ResponseHeaderTimeout,
+		IdleConnTimeout:       defaults.IdleConnTimeout,
+		MaxIdleConns:          defaults.MaxIdleConns,
+		MaxIdleConnsPerHost:   defaults.MaxIdleConnsPerHost,
+		DisableCompression:    defaults.DisableCompression,
+	}), nil
+}
 
 // ParseEndpoint parses the address of an S3 server.
 func ParseEndpoint(address string) (*url.URL, error) {
@@ -89,7 +115,9 @@ func findCredentials(region string) (credentials.Provider, error) {
 		sts := cmp.Or(env("AWS_ENDPOINT_URL_STS"), env("AWS_ENDPOINT_URL"))
 		return namedProvider{&credentials.IAM{Endpoint: sts, Region: region}, "the web identity", "check AWS_ROLE_ARN and the role's trust policy"}, nil
 	case env("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "" || env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != "":
-		return namedProvider{&credentials.IAM{}, "the container's identity", "check its role, and that it can reach the credentials agent"}, nil
+		// The agent is on this machine, so outbound.proxy cannot reach it.
+		local := outbound.NewClient(outbound.Options{ProxyFromEnvironment: true, Timeout: agentTimeout, DisableKeepAlives: true})
+		return namedProvider{&credentials.IAM{Client: local}, "the container's identity", "check its role, and that it can reach the credentials agent"}, nil
 	}
 
 	profile := namedProvider{&credentials.FileAWSCredentials{}, "the AWS credentials file", "check AWS_PROFILE, " + credentialsRemedy}
@@ -100,7 +128,7 @@ func findCredentials(region string) (credentials.Provider, error) {
 	if strings.EqualFold(env("AWS_EC2_METADATA_DISABLED"), "true") {
 		return nil, errors.New("no credentials for S3: " + credentialsRemedy)
 	}
-	direct := &http.Client{Timeout: metadataTimeout, Transport: &http.Transport{DisableKeepAlives: true}} // never through a proxy
+	direct := outbound.NewClient(outbound.Options{FollowRedirects: true, Timeout: metadataTimeout, DisableKeepAlives: true}) // never through a proxy
 	return namedProvider{&credentials.IAM{Endpoint: env("AWS_EC2_METADATA_SERVICE_ENDPOINT"), Client: direct}, "the machine's role", credentialsRemedy}, nil
 }
 

@@ -30,7 +30,7 @@ func text(content string, then error) func(io.Writer) error {
 // contents reads all backups at a place.
 func contents(t *testing.T, place string, stdin io.Reader, ids ...age.Identity) (all string, _ error) {
 	t.Helper()
-	files, err := location.Find(t.Context(), place, stdin, t.TempDir())
+	files, err := location.Find(t.Context(), place, stdin, t.TempDir(), nil)
 	for _, f := range files {
 		r, closer, err := f.Open(ids)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // NamedRecord is the PAX record that marks a backup in a tar archive as named by the operator. See File.Listed.
@@ -33,7 +34,8 @@ func (f File) Path() string { return f.path }
 
 // Find returns the backups at a place: a file, a URL, an object in a bucket, Pipe, or the newest of each kind in a folder or
 // under a bucket's prefix. All but regular files are copied into scratch. A URL or a pipe may have a tar archive of backups.
-func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (files []File, err error) {
+// network may be nil.
+func Find(ctx context.Context, name string, stdin io.Reader, scratch string, network *outbound.Network) (files []File, err error) {
 	if err := checkScheme(name); err != nil {
 		return nil, err
 	}
@@ -43,9 +45,9 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 	case name == Pipe:
 		return spool("standard input", stdin, scratch)
 	case IsBucket(name):
-		return findInBucket(ctx, name, scratch)
+		return findInBucket(ctx, name, scratch, network)
 	case isURL(name):
-		err := download(ctx, name, func(body io.Reader) (err error) {
+		err := download(ctx, name, network, func(body io.Reader) (err error) {
 			files, err = spool(Public(name), body, scratch)
 			return err
 		})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // Pipe is the name of standard input and output.
@@ -29,6 +30,7 @@ type Target struct {
 	Stdout     io.Writer
 	Keep       int // backups in a folder or a bucket; 0: all
 	Recipients Recipients
+	Network    *outbound.Network // for a bucket or a URL; may be nil
 	// Progress is called whenever the target has accepted something.
 	Progress func()
 	// Warn, if set, is told of backups that Keep cannot deal with.

@@ -11,10 +11,16 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
-// downloadStall is for how long a server may send nothing.
-const downloadStall = time.Minute
+const (
+	// downloadStall is for how long a server may send nothing.
+	downloadStall    = time.Minute
+	dialTimeout      = 30 * time.Second
+	handshakeTimeout = 10 * time.Second
+)
 
 var errStalled = fmt.Errorf("the server has sent nothing for %s", downloadStall)
 
@@ -75,11 +81,22 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 	req.Header.Set("X-Ms-Blob-Type", "BlockBlob") // Azure demands it, and others ignore it
 
 	// A redirected PUT would become a GET, and its response would look like success.
-	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := outbound.NewClient(urlOptions(t.Network))
 	return Public(req.URL.String()), request(client, req, func(io.Reader) error { return nil })
 }
 
-func download(ctx context.Context, address string, read func(io.Reader) error) error {
+// urlOptions returns the options of a client for one transfer.
+func urlOptions(network *outbound.Network) outbound.Options {
+	return outbound.Options{
+		Network:              network,
+		ProxyFromEnvironment: true,
+		HTTP2:                true,
+		DialTimeout:          dialTimeout,
+		TLSHandshakeTimeout:  handshakeTimeout,
+	}
+}
+
+func download(ctx context.Context, address string, network *outbound.Network, read func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(downloadStall, func() { cancel(errStalled) })
@@ -88,7 +105,10 @@ func download(ctx context.Context, address string, read func(io.Reader) error) e
 	if err != nil {
 		return err
 	}
-	return request(http.DefaultClient, req, func(body io.Reader) error {
+
+	options := urlOptions(network)
+	options.FollowRedirects = true
+	return request(outbound.NewClient(options), req, func(body io.Reader) error {
 		return read(progressReader{body, func() { stall.Reset(downloadStall) }})
 	})
 }
@@ -98,6 +118,7 @@ var errorCode = regexp.MustCompile(`<Code>(\w+)</Code>`)
 
 // request sends req, and passes the body of a successful response to read.
 func request(client *http.Client, req *http.Request, read func(io.Reader) error) (err error) {
+	defer client.CloseIdleConnections()
 	defer func() {
 		// A url.Error has the whole URL, including its secret signature, so keep only the cause.
 		if withURL, ok := errors.AsType[*url.Error](err); ok {

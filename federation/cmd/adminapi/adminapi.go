@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -130,10 +131,9 @@ func open(link, tokenFile string) (*Client, error) {
 		return nil, cli.SuggestSudo(ops.Usagef("a token is needed: pass its file with --token-file; barrage token sign --admin admin creates one"))
 	}
 
-	return &Client{base: u.Scheme + "://" + u.Host, token: token, client: &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token is for this server only
-	}}, nil
+	// It follows no redirects, because the token is for this server only.
+	client := outbound.NewClient(outbound.Options{ProxyFromEnvironment: true, HTTP2: true})
+	return &Client{base: u.Scheme + "://" + u.Host, token: token, client: client}, nil
 }
 
 // Do makes a request. in is the body, or nil, and out is filled from the response.

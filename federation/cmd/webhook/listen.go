@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -22,6 +23,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/httpserver"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -96,7 +98,7 @@ func loopbackAddress(webhookURL string) string {
 }
 
 func serve(ctx context.Context, ln net.Listener, r *receiver) error {
-	server := &http.Server{Handler: r, ReadHeaderTimeout: headerTimeout}
+	server := httpserver.New(r, httpserver.Options{FaultLevel: slog.LevelWarn, ReadHeaderTimeout: headerTimeout})
 	done := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(done)

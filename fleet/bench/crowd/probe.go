@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 const (
@@ -58,41 +59,41 @@ type BackEnd struct {
 // Paid starts a probe that publishes messages of the kind "paid" over a pool of connections. The
 // caller must close it.
 func (b BackEnd) Paid(ctx context.Context, room string) *Probe {
-	transport := &http.Transport{MaxIdleConnsPerHost: 16, TLSClientConfig: b.TLS}
-	return b.probe(ctx, transport, room+"/messages", `{"kind":"paid","text":"go","as":%q}`)
+	httpClient := outbound.NewClient(outbound.Options{TLS: b.TLS, MaxIdleConnsPerHost: 16})
+	return b.probe(ctx, httpClient, room+"/messages", `{"kind":"paid","text":"go","as":%q}`)
 }
 
 // Bans starts a probe that bans users, each over a new connection. The caller must close it.
 func (b BackEnd) Bans(ctx context.Context, room string) *Probe {
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: b.TLS}
-	return b.probe(ctx, transport, room+"/moderation", `{"action":"ban","user":%q,"duration_ms":10000}`)
+	httpClient := outbound.NewClient(outbound.Options{TLS: b.TLS, DisableKeepAlives: true})
+	return b.probe(ctx, httpClient, room+"/moderation", `{"action":"ban","user":%q,"duration_ms":10000}`)
 }
 
 // probe posts a body to a path below /v1/rooms. The body's format has a verb for a user's name.
-func (b BackEnd) probe(ctx context.Context, transport *http.Transport, path, format string) *Probe {
+func (b BackEnd) probe(ctx context.Context, httpClient *http.Client, path, format string) *Probe {
 	p := &Probe{}
 	ctx, p.cancel = context.WithCancel(ctx)
-	context.AfterFunc(ctx, transport.CloseIdleConnections)
+	context.AfterFunc(ctx, httpClient.CloseIdleConnections)
 
 	p.start(ctx, func(ctx context.Context) error {
-		return b.post(ctx, transport, path, fmt.Sprintf(format, newUser()))
+		return b.post(ctx, httpClient, path, fmt.Sprintf(format, newUser()))
 	})
 	return p
 }
 
 // Moderate applies one action to a room.
 func (b BackEnd) Moderate(ctx context.Context, room, body string) error {
-	return b.post(ctx, &http.Transport{DisableKeepAlives: true, TLSClientConfig: b.TLS}, room+"/moderation", body)
+	return b.post(ctx, outbound.NewClient(outbound.Options{TLS: b.TLS, DisableKeepAlives: true}), room+"/moderation", body)
 }
 
-func (b BackEnd) post(ctx context.Context, transport *http.Transport, path, body string) error {
+func (b BackEnd) post(ctx context.Context, httpClient *http.Client, path, body string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.URL+"/v1/rooms/"+path, strings.NewReader(body))
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+b.Token)
 
-	res, err := transport.RoundTrip(req)
+	res, err := httpClient.Do(req)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // AppKeyEntry is the entry of a Git Secret with the private key of a GitHub App.
@@ -43,11 +45,11 @@ func (t *appToken) get(ctx context.Context, secret map[string]string) (string, e
 		return "", err
 	}
 
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	options := outbound.Options{ProxyFromEnvironment: true, FollowRedirects: true, HTTP2: true, DisableKeepAlives: true}
 	if roots, err := x509.SystemCertPool(); err == nil && roots.AppendCertsFromPEM([]byte(secret["ca.crt"])) {
-		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+		options.TLS = &tls.Config{RootCAs: roots}
 	}
-	response, err := (&http.Client{Transport: transport}).Do(request)
+	response, err := outbound.NewClient(options).Do(request)
 	if err != nil {
 		return "", err
 	}

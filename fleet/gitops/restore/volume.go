@@ -56,7 +56,7 @@ func listBackups(ctx context.Context, call *cli.Call, _ *cli.NoFlags) error {
 		return err
 	}
 
-	newest, _ := location.Find(ctx, call.Args[0], nil, "") // it fails if there is none
+	newest, _ := location.Find(ctx, call.Args[0], nil, "", nil) // it fails if there is none
 	files := Files{}
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && filepath.Ext(e.Name()) == ".backup" { // an old one may just have been removed

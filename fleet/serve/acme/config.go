@@ -10,14 +10,19 @@ import (
 	"strconv"
 
 	"golang.org/x/crypto/acme"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // Config says which CA issues the certificate, and where it validates the domain.
 type Config struct {
 	Directory string `yaml:"directory" value:"URL" help:"the CA's ACME directory; by using it, you accept the CA's terms of service"`
 	Email     string `yaml:"email" value:"ADDRESS" help:"where the CA may send notices"`
-	CA        string `yaml:"ca" value:"FILE" help:"PEM roots that verify the ACME server, instead of the system's"`
+	CA        string `yaml:"ca" value:"FILE" help:"PEM roots that verify the ACME server, instead of the system's and outbound.ca"`
 	Listen    string `yaml:"listen" value:"ADDR" help:"where to answer the CA's challenges and redirect to HTTPS; the domain's port 80 must lead here"`
+
+	// Network is set by the process, from its section outbound.
+	Network *outbound.Network
 }
 
 // Default uses Let's Encrypt and port 80.

@@ -37,7 +37,7 @@ func (m *Manager) explain(err error) string {
 	case errors.Is(err, errClockAhead):
 		return "this machine's clock is ahead; correct it"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return "the ACME server's certificate is not trusted; check this machine's clock, and give a private CA's roots in acme.ca"
+		return "the ACME server's certificate is not trusted; check this machine's clock, and give a private CA's roots in outbound.ca or acme.ca"
 	case errors.As(err, new(*url.Error)):
 		return "the CA is unreachable; check acme.directory, DNS and outgoing HTTPS"
 	case errors.As(err, new(*fs.PathError)):

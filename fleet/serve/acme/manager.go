@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +17,8 @@ import (
 
 	"golang.org/x/crypto/acme"
 	"golang.org/x/net/idna"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 const (
@@ -60,15 +61,18 @@ func Open(ctx context.Context, cfg Config, domain, dir string, log *slog.Logger)
 		return nil, err
 	}
 
+	options := outbound.Options{Network: cfg.Network, ProxyFromEnvironment: true, FollowRedirects: true, Timeout: requestTimeout}
+	if roots != nil {
+		options.TLS = &tls.Config{RootCAs: roots}
+		options.RootsSetting = "acme.ca"
+	}
+
 	m := &Manager{cfg: cfg, domain: name, dir: dir, log: log.With("domain", name)}
 	m.client = &acme.Client{
 		DirectoryURL: cfg.Directory,
 		UserAgent:    "barrage",
 		RetryBackoff: requestBackoff,
-		HTTPClient: &http.Client{Timeout: requestTimeout, Transport: &http.Transport{
-			Proxy:           http.ProxyFromEnvironment,
-			TLSClientConfig: &tls.Config{RootCAs: roots},
-		}},
+		HTTPClient:   outbound.NewClient(options),
 	}
 
 	m.responder, err = listen(ctx, cfg.Listen, name, log)

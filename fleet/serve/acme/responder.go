@@ -16,6 +16,8 @@ import (
 	"syscall"
 
 	"golang.org/x/net/netutil"
+
+	"github.com/barrage-im/barrage/protocol/peer/httpserver"
 )
 
 const (
@@ -45,13 +47,13 @@ func listen(ctx context.Context, addr, domain string, log *slog.Logger) (*respon
 	}
 
 	r := &responder{domain: domain}
-	r.server = &http.Server{
-		Handler:        r,
+	r.server = httpserver.New(r, httpserver.Options{
+		Log:            log,
+		FaultLevel:     slog.LevelWarn,
 		ReadTimeout:    requestTimeout,
 		WriteTimeout:   requestTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelWarn),
-	}
+	})
 	r.server.SetKeepAlivesEnabled(false)
 
 	r.serving.Go(func() {

@@ -90,7 +90,7 @@ var light = map[string][]string{
 	"protocol/wire":      nil,
 	"protocol/history":   nil,
 	"protocol/token":     {"protocol", "protocol/wire"},
-	"protocol/transport": {"protocol", "protocol/ops/shrink", "protocol/peer/dialer", "protocol/peer/socket"},
+	"protocol/transport": {"protocol", "protocol/ops/shrink", "protocol/peer/dialer", "protocol/peer/httpserver", "protocol/peer/socket"},
 	"protocol/client":    {"protocol", "protocol/wire", "protocol/transport"},
 	"filter":             {"filter/alphabet", "filter/fold"},
 }
@@ -161,7 +161,7 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 			if slices.Contains(standalone, p.folder()) && ours(path) {
 				t.Errorf("%s imports %s; it must get its facts as arguments", p.folder(), folderOf(path))
 			}
-			if folderOf(path) == coretest || folderOf(path) == acmetest {
+			if folderOf(path) == coretest || folderOf(path) == acmetest || folderOf(path) == "protocol/peer/outbound/outboundtest" {
 				t.Errorf("%s imports %s, which is only for tests", p.folder(), folderOf(path))
 			}
 			if within(folderOf(path), "fleet/test/rig") && !within(p.folder(), "fleet/test") && p.folder() != "fleet/bench/suite" && p.folder() != acmetest {

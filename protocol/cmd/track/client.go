@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -85,10 +86,10 @@ func (o Connection) connect(call *cli.Call, track string) (*client, error) {
 	}
 
 	o.Server = u.Scheme + "://" + u.Host + strings.TrimSuffix(strings.TrimSuffix(u.EscapedPath(), "/"), "/v1")
-	return &client{Connection: o, call: call, path: roomPath(room), http: &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, ResponseHeaderTimeout: responseTimeout},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token is for this server only
-	}}, nil
+
+	// It follows no redirects, because the token is for this server only.
+	httpClient := outbound.NewClient(outbound.Options{ProxyFromEnvironment: true, TLS: tlsConfig, ResponseHeaderTimeout: responseTimeout})
+	return &client{Connection: o, call: call, path: roomPath(room), http: httpClient}, nil
 }
 
 func roomPath(room string) string { return "/v1/rooms/" + url.PathEscape(room) }

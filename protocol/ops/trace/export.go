@@ -21,6 +21,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // exportMethod is the only method of OTLP over gRPC.
@@ -83,11 +85,9 @@ func (s settings) tls() (*tls.Config, error) {
 }
 
 func (e *exporter) overHTTP(s settings, tlsConfig *tls.Config) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, ForceAttemptHTTP2: true, MaxIdleConns: 1}
-	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
-		return http.ErrUseLastResponse // the headers may contain a key, which must not be sent to another server
-	}}
-	e.close = transport.CloseIdleConnections
+	// It follows no redirects. The headers may contain a key, which must not be sent to another server.
+	client := outbound.NewClient(outbound.Options{ProxyFromEnvironment: true, TLS: tlsConfig, HTTP2: true, MaxIdleConns: 1})
+	e.close = client.CloseIdleConnections
 
 	e.send = func(ctx context.Context, data *otlp.TracesData) error {
 		body, err := proto.Marshal(data)

@@ -3,9 +3,9 @@ package keys
 import (
 	"fmt"
 	"net/netip"
-	"syscall"
 
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
 // Guarded fetches one key set. It does not connect to internal addresses, which a name in
@@ -18,8 +18,8 @@ type Guarded struct {
 	allow    dialer.Networks
 }
 
-// NewGuarded does not connect yet. allow lists the internal networks that are permitted.
-func NewGuarded(rawURL string, allow []string) (*Guarded, error) {
+// NewGuarded does not connect yet. allow lists the internal networks that are permitted. network may be nil.
+func NewGuarded(rawURL string, allow []string, network *outbound.Network) (*Guarded, error) {
 	loopback, err := CheckURL(rawURL)
 	if err != nil {
 		return nil, err
@@ -29,20 +29,13 @@ func NewGuarded(rawURL string, allow []string) (*Guarded, error) {
 		return nil, fmt.Errorf("jwks_allow: %w", err)
 	}
 	g := &Guarded{loopback: loopback, allow: networks}
-	g.Remote = NewRemote(rawURL, g.control)
+	g.Remote = NewRemote(rawURL, network, g.permit)
 	return g, nil
 }
 
-// control is called with the address before a connection to it is made.
-func (g *Guarded) control(_, address string, _ syscall.RawConn) error {
-	ap, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return fmt.Errorf("address %s: %w", address, err)
-	}
-	return g.permit(ap.Addr().Unmap().WithZone(""))
-}
-
-func (g *Guarded) permit(ip netip.Addr) error {
+// permit is an outbound.Guard.
+func (g *Guarded) permit(ip netip.Addr, _ bool) error {
+	ip = ip.Unmap().WithZone("")
 	switch {
 	case g.allow.Contains(ip), ip.IsLoopback() && g.loopback:
 		return nil

@@ -1,18 +1,21 @@
 package keys
 
-import "testing"
+import (
+	"net/netip"
+	"testing"
+)
 
 // If a public name resolves to an internal address, the connection is refused.
 func TestAddressesThatAreNotConnectedTo(t *testing.T) {
-	public, err := NewGuarded("https://id.example.com/keys", nil)
+	public, err := NewGuarded("https://id.example.com/keys", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	local, err := NewGuarded("http://localhost:1/keys", nil)
+	local, err := NewGuarded("http://localhost:1/keys", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	inside, err := NewGuarded("https://id.auth.svc/keys", []string{"10.96.0.0/12", "169.254.20.10"})
+	inside, err := NewGuarded("https://id.auth.svc/keys", []string{"10.96.0.0/12", "169.254.20.10"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +48,7 @@ func TestAddressesThatAreNotConnectedTo(t *testing.T) {
 		{inside, "169.254.20.10:443", true},
 		{inside, "169.254.169.254:80", false},
 	} {
-		if err := c.f.control("tcp", c.address, nil); (err == nil) != c.ok {
+		if err := c.f.permit(netip.MustParseAddrPort(c.address).Addr(), true); (err == nil) != c.ok {
 			t.Errorf("%s → %s: %v", c.f.URL, c.address, err)
 		}
 	}
@@ -56,11 +59,11 @@ func TestURLsThatAreRefused(t *testing.T) {
 		"", "keys", "http://id.example.com/keys", "ftp://id.example.com", "https://user:pw@id.example.com", "file:///etc/passwd",
 		"http://127.0.0.1.example.com/", "http://10.0.0.1/",
 	} {
-		if _, err := NewGuarded(u, nil); err == nil {
+		if _, err := NewGuarded(u, nil, nil); err == nil {
 			t.Errorf("%q was accepted", u)
 		}
 	}
-	if _, err := NewGuarded("https://x", []string{"everywhere"}); err == nil {
+	if _, err := NewGuarded("https://x", []string{"everywhere"}, nil); err == nil {
 		t.Error("an invalid network was accepted")
 	}
 }

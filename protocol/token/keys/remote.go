@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -37,27 +36,25 @@ func CheckURL(raw string) (loopback bool, err error) {
 	return false, fmt.Errorf("jwks_url must be https (http only on loopback), not %q", u.Scheme)
 }
 
-// A Remote is the key set at a URL. It follows no redirects and uses no proxy, because
+// A Remote is the key set at a URL. It follows no redirects and ignores HTTPS_PROXY, because
 // keys may only come from that URL.
 type Remote struct {
 	URL    string
 	client *http.Client
 }
 
-// NewRemote does not connect yet. If control is not nil, it can refuse an IP address before
-// a connection to it is made, as in net.Dialer.
-func NewRemote(address string, control func(network, address string, c syscall.RawConn) error) *Remote {
-	return &Remote{URL: address, client: &http.Client{
-		Timeout: FetchTimeout,
-		Transport: &http.Transport{
-			DialContext:            (&net.Dialer{Timeout: FetchTimeout, Control: control}).DialContext,
-			TLSHandshakeTimeout:    FetchTimeout,
-			MaxResponseHeaderBytes: 16 << 10,
-			DisableKeepAlives:      true, // a fetch every few minutes; no idle goroutines
-			ForceAttemptHTTP2:      true,
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+// NewRemote does not connect yet. network and guard may be nil.
+func NewRemote(address string, network *outbound.Network, guard outbound.Guard) *Remote {
+	return &Remote{URL: address, client: outbound.NewClient(outbound.Options{
+		Network:                network,
+		Guard:                  guard,
+		HTTP2:                  true,
+		Timeout:                FetchTimeout,
+		DialTimeout:            FetchTimeout,
+		TLSHandshakeTimeout:    FetchTimeout,
+		MaxResponseHeaderBytes: 16 << 10,
+		DisableKeepAlives:      true, // a fetch every few minutes; no idle goroutines
+	})}
 }
 
 // Fetch downloads the set, and parses it like ParseSet. Shared secrets are skipped.

@@ -33,9 +33,9 @@ func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
 		return i, nil
 	}
 
-	source := keys.NewRemote(cfg.JWKSURL, nil)
+	source := keys.NewRemote(cfg.JWKSURL, o.Network, nil)
 	if !o.AnyAddress || len(cfg.JWKSAllow) > 0 {
-		guarded, err := keys.NewGuarded(cfg.JWKSURL, cfg.JWKSAllow)
+		guarded, err := keys.NewGuarded(cfg.JWKSURL, cfg.JWKSAllow, o.Network)
 		if err != nil {
 			return nil, err
 		}

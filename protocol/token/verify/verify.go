@@ -18,6 +18,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
@@ -32,6 +33,7 @@ type Options struct {
 	AllowNoExpiry bool
 	// AnyAddress lets an issuer without jwks_allow have its key set at a private address.
 	AnyAddress bool
+	Network    *outbound.Network // for key sets; may be nil
 	Now        func() time.Time
 }
 
