@@ -175,13 +175,14 @@ func serve(ctx context.Context, cfg Config, opts Options, status *ops.Ops, reloa
 func (e *Edge) Failed() <-chan error { return e.listeners.failed }
 
 // Reload immediately reads the certificates and the token issuers' keys again. If one
-// cannot be used, it logs an error and keeps the old one.
+// cannot be used, it logs an error and keeps the old one. Connections do not outlive a removed key.
 func (e *Edge) Reload() {
 	if e.secure != nil {
 		e.secure.Reload()
 	}
 	e.listeners.cert.Reload()
 	e.verifier.Reload()
+	e.sessions.EndRemovedKeys()
 }
 
 // hurryGrace is how long close frames may take to be sent after the second signal.

@@ -31,7 +31,12 @@ type Claims struct {
 	Tags    []string
 	Profile []byte // an encoded wire.Profile that has passed protocol.CheckProfile; nil: none
 	Prefix  string // the issuer is confined to the rooms and users that begin with it; empty: it is not
+
+	key *verify.FileKey // that has signed the token; nil: none, or one from a key set URL
 }
+
+// KeyRemoved reports whether the operator has removed the token's key since the token was verified.
+func (c *Claims) KeyRemoved() bool { return c.key.Removed() }
 
 // GuestPrefix begins the id of a user who has no token.
 const GuestPrefix = "guest-"
@@ -189,7 +194,7 @@ func Reply(err error) *protocol.Error {
 }
 
 func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, *verify.Refusal) {
-	payload, refused := v.tokens.Verify(ctx, raw)
+	payload, key, refused := v.tokens.VerifyWithKey(ctx, raw)
 	if refused != nil {
 		return nil, refused
 	}
@@ -197,7 +202,7 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, *verify.Ref
 	from := v.issuers[payload.Issuer]
 	claims := &Claims{
 		User: payload.Subject, Name: protocol.CleanName(payload.Name), Rooms: payload.Rooms, Service: payload.Service || token.ForServers(payload.Rooms),
-		Tags: payload.Tags, Prefix: from.prefix,
+		Tags: payload.Tags, Prefix: from.prefix, key: key,
 	}
 	if !claims.Reaches(payload.Subject) {
 		return nil, verify.Refuse("prefix", "the token's issuer is confined to the prefix %q, so its user (sub) must begin with that; if a provider chooses sub, sign chat tokens in your back end", from.prefix)

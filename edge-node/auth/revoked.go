@@ -128,9 +128,17 @@ func (r *Revocations) warnIfOutlives(claims *Claims, until time.Time) {
 	})
 }
 
-// Check refuses the claims of a revoked token. The error has a close code that makes
+// KeyRemovedError is the reason to end a connection for which Claims.KeyRemoved is true.
+func KeyRemovedError() *protocol.Error {
+	return protocol.Errorf(protocol.CloseTokenExpired, "the token's key is no longer accepted; connect with a new token")
+}
+
+// Check refuses the claims of a token that is revoked, or whose key was removed. The error has a close code that makes
 // clients get a new token.
 func (r *Revocations) Check(claims *Claims) *protocol.Error {
+	if claims.KeyRemoved() {
+		return KeyRemovedError()
+	}
 	if !r.Refuses(claims) {
 		return nil
 	}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
@@ -52,6 +53,17 @@ func (s *Server) disconnect(news *rpc.Disconnects) {
 
 		reason := cmp.Or(request.GetReason(), "the application has ended this connection; connect with a new token")
 		session.end(protocol.Errorf(protocol.CloseTokenExpired, "%s", reason))
+	}
+}
+
+// EndRemovedKeys ends the connections whose token was signed by a key that has been removed. It spreads them over the
+// grace period of an expired token, so that their clients do not all ask the application for a new token at once.
+func (s *Server) EndRemovedKeys() {
+	now := time.Now()
+	for _, session := range s.wheel.all() {
+		if claims := session.Claims(); claims != nil && claims.KeyRemoved() {
+			s.wheel.add(session, now.Add(rand.N(s.cfg.ExpiryGrace)))
+		}
 	}
 }
 

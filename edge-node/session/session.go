@@ -300,6 +300,11 @@ func (s *Session) visit(now time.Time) (next time.Time) {
 		return now.Add(cfg.Heartbeat)
 	}
 
+	if s.claims.KeyRemoved() {
+		s.endLocked(auth.KeyRemovedError())
+		return now.Add(cfg.Heartbeat)
+	}
+
 	// The client's frames are not being read, so count it as alive.
 	if s.throttled {
 		s.beat.Heard(steady.Nano(now))

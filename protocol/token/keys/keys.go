@@ -22,11 +22,16 @@ type Key struct {
 	Material  any
 }
 
-// Match returns the keys of one algorithm that match the id of a token. A token without an
+// Matches reports whether the key may have signed a token with this algorithm and id. A token without an
 // id matches every key, and a key without an id matches every token.
+func (k Key) Matches(algorithm, id string) bool {
+	return k.Algorithm == algorithm && (id == "" || k.ID == "" || k.ID == id)
+}
+
+// Match returns the keys that may have signed a token.
 func Match(all []Key, algorithm, id string) (found []jwt.VerificationKey) {
 	for _, k := range all {
-		if k.Algorithm == algorithm && (id == "" || k.ID == "" || k.ID == id) {
+		if k.Matches(algorithm, id) {
 			found = append(found, k.Material)
 		}
 	}

@@ -17,7 +17,7 @@ var errUnknownKey = errors.New("unknown key")
 // An issuer has the settings and the keys of one issuer of tokens.
 type issuer struct {
 	cfg      keys.Issuer
-	fileKeys atomic.Pointer[[]keys.Key] // from files
+	fileKeys atomic.Pointer[[]*FileKey] // from files
 	remote   *remoteSet                 // nil: no key set URL
 }
 
@@ -28,7 +28,7 @@ func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
 	}
 
 	i := &issuer{cfg: cfg}
-	i.fileKeys.Store(&fileKeys)
+	i.replaceFileKeys(fileKeys)
 	if cfg.JWKSURL == "" {
 		return i, nil
 	}
@@ -49,9 +49,9 @@ func (i *issuer) reload(log *slog.Logger) {
 	fileKeys, err := keys.Read(i.cfg.Keys, i.cfg.JWKSFile, log)
 	switch {
 	case err == nil:
-		i.fileKeys.Store(&fileKeys)
+		i.replaceFileKeys(fileKeys)
 	case errors.Is(err, keys.ErrNoKeys): // a valid set without usable keys withdraws its old keys; those of key files remain
-		i.fileKeys.Store(&fileKeys)
+		i.replaceFileKeys(fileKeys)
 		log.Error("the key set cannot be used; tokens that need it are refused", "issuer", i.cfg.Issuer, "error", err)
 	default:
 		log.Error("could not reload the keys of a token issuer; still using the old ones", "issuer", i.cfg.Issuer, "error", err)
@@ -63,24 +63,28 @@ func (i *issuer) reload(log *slog.Logger) {
 }
 
 // keys returns the known keys that may have signed a token, and the version of the fetched ones.
-func (i *issuer) keys(name KeyName) (set jwt.VerificationKeySet, version uint64, err error) {
-	set.Keys = keys.Match(*i.fileKeys.Load(), name.Algorithm, name.ID)
-	if i.remote != nil {
-		var fetched []jwt.VerificationKey
-		fetched, version = i.remote.match(name)
-		// A large set at the URL must not lock out the tokens of a key file.
-		if len(set.Keys) == 0 || len(set.Keys)+len(fetched) <= token.MaxTried {
-			set.Keys = append(set.Keys, fetched...)
+func (i *issuer) keys(name KeyName) (fromFiles []*FileKey, fetched []jwt.VerificationKey, version uint64, err error) {
+	for _, candidate := range *i.fileKeys.Load() {
+		if candidate.key.Matches(name.Algorithm, name.ID) {
+			fromFiles = append(fromFiles, candidate)
 		}
 	}
 
-	switch n := len(set.Keys); {
+	if i.remote != nil {
+		fetched, version = i.remote.match(name)
+		// A large set at the URL must not lock out the tokens of a key file.
+		if len(fromFiles) > 0 && len(fromFiles)+len(fetched) > token.MaxTried {
+			fetched = nil
+		}
+	}
+
+	switch n := len(fromFiles) + len(fetched); {
 	case n == 0:
 		err = errUnknownKey
 	case n > token.MaxTried:
 		err = Refuse("unknown_key", "%d keys may have signed this token, but at most %d are tried: set the key id (kid) in its header", n, token.MaxTried)
 	}
-	return set, version, err
+	return fromFiles, fetched, version, err
 }
 
 // checkRecipient refuses a token for another client or audience. It also refuses a token with an

@@ -43,6 +43,8 @@ type Verifier struct {
 	issuers map[string]*issuer // by iss; "" is for tokens without iss
 	parser  *jwt.Parser
 	log     *slog.Logger
+
+	reloading sync.Mutex // lets one Reload run at a time
 }
 
 // New reads the key files. Run fetches the key sets.
@@ -82,6 +84,8 @@ func (v *Verifier) Run(ctx context.Context) {
 // Reload reads the key files again. It also starts to fetch the key sets, but does not
 // wait for them. If an issuer's files cannot be read, its old keys stay in use.
 func (v *Verifier) Reload() {
+	v.reloading.Lock()
+	defer v.reloading.Unlock()
 	for _, i := range v.issuers {
 		i.reload(v.log)
 	}
@@ -91,34 +95,40 @@ func (v *Verifier) Reload() {
 // key has signed the token, the issuer may have a new one. Verify then waits for a fetch of
 // its key set, for a few seconds at most, or until ctx ends.
 func (v *Verifier) Verify(ctx context.Context, raw string) (*token.Payload, *Refusal) {
+	claims, _, refusal := v.VerifyWithKey(ctx, raw)
+	return claims, refusal
+}
+
+// VerifyWithKey is like Verify, and also returns the key that has signed the token; nil if that is from a key set URL.
+func (v *Verifier) VerifyWithKey(ctx context.Context, raw string) (*token.Payload, *FileKey, *Refusal) {
 	if r := CheckSize(raw); r != nil {
-		return nil, r
+		return nil, nil, r
 	}
 	if strings.Count(raw, ".") != 2 {
-		return nil, Refuse("malformed", "the token is not a signed JWT of three parts")
+		return nil, nil, Refuse("malformed", "the token is not a signed JWT of three parts")
 	}
 
 	a := v.parse(raw)
 	if a.needsOtherKey() && a.issuer.remote != nil {
 		changed, r := a.issuer.remote.update(ctx, a.key, a.version)
 		if r != nil {
-			return nil, r
+			return nil, nil, r
 		}
 		if changed {
 			a = v.parse(raw)
 		}
 	}
 	if a.err != nil {
-		return nil, classify(a.err, a.parsed, raw)
+		return nil, nil, classify(a.err, a.parsed, raw)
 	}
 
 	if r := a.issuer.checkRecipient(&a.claims); r != nil {
-		return nil, r
+		return nil, nil, r
 	}
 	if err := a.claims.Check(); err != nil {
-		return nil, Refuse("claims", "the token's claims are invalid: %v", err)
+		return nil, nil, Refuse("claims", "the token's claims are invalid: %v", err)
 	}
-	return &a.claims, nil
+	return &a.claims, a.signer, nil
 }
 
 // CheckSize refuses an empty token, and one that is too large to be parsed.
@@ -139,7 +149,8 @@ type attempt struct {
 	err     error
 	issuer  *issuer // nil: the check ended before an issuer was found
 	key     KeyName
-	version uint64 // of the issuer's fetched keys
+	version uint64   // of the issuer's fetched keys
+	signer  *FileKey // nil: no key from a file has signed the token
 }
 
 func (a *attempt) needsOtherKey() bool {
@@ -148,7 +159,7 @@ func (a *attempt) needsOtherKey() bool {
 
 func (v *Verifier) parse(raw string) *attempt {
 	a := &attempt{}
-	a.parsed, a.err = v.parser.ParseWithClaims(raw, &a.claims, func(t *jwt.Token) (found any, err error) {
+	a.parsed, a.err = v.parser.ParseWithClaims(raw, &a.claims, func(t *jwt.Token) (_ any, err error) {
 		// The token is not verified yet: use it only to select keys.
 		a.issuer = v.issuers[a.claims.Issuer]
 		if a.issuer == nil {
@@ -157,8 +168,16 @@ func (v *Verifier) parse(raw string) *attempt {
 		if a.key, err = KeyOf(t); err != nil {
 			return nil, err
 		}
-		found, a.version, err = a.issuer.keys(a.key)
-		return found, err
+
+		fromFiles, fetched, version, err := a.issuer.keys(a.key)
+		a.version = version
+		if err != nil {
+			return nil, err
+		}
+		if a.signer = signerAmong(fromFiles, t, len(fetched) > 0); a.signer != nil {
+			return a.signer.key.Material, nil
+		}
+		return jwt.VerificationKeySet{Keys: fetched}, nil
 	})
 	return a
 }
