@@ -1,6 +1,7 @@
 package activity
 
 import (
+	"cmp"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -13,25 +14,38 @@ import (
 
 const (
 	maxProblemReport = 16 << 10  // bytes
-	maxProblemBytes  = 128 << 10 // of all reports; the statuses of all nodes must fit into one response
+	maxProblemBytes  = 128 << 10 // of all problems, and again of all guards; the statuses of all nodes must fit into one response
 )
 
 var problemLimits = limits{capacity: maxProblemBytes, ttl: problem.ReportStale}
 
 // Problems are the newest problem reports of other processes. The zero value is ready to use.
 type Problems struct {
-	reports store[[2]string, *rpc.ProblemReport] // by region and source
+	// Both are by region and source. Every edge reports guards, so they are kept apart, and cannot crowd out problems.
+	reports, guards reportStore
 }
+
+type reportStore = store[[2]string, *rpc.ProblemReport]
 
 // Record replaces the report of a process. Its error is a gRPC status.
 func (p *Problems) Record(in *rpc.ProblemReport, now time.Time) error {
+	problemsErr := record(&p.reports, &rpc.ProblemReport{Source: in.GetSource(), Region: in.GetRegion(), Problems: in.GetProblems()}, now)
+	if len(in.GetGuards()) == 0 {
+		return problemsErr
+	}
+
+	guards := &rpc.ProblemReport{Source: in.GetSource(), Region: in.GetRegion(), Incarnation: in.GetIncarnation(), Guards: in.GetGuards()}
+	return cmp.Or(problemsErr, record(&p.guards, guards, now))
+}
+
+func record(reports *reportStore, in *rpc.ProblemReport, now time.Time) error {
 	size := proto.Size(in)
 	if in.GetSource() == "" || size > maxProblemReport {
 		return status.Errorf(codes.InvalidArgument, "a report of problems needs a source, and must have at most %d bytes", maxProblemReport)
 	}
 
 	source := [2]string{in.GetRegion(), in.GetSource()}
-	if !p.reports.put(source, entry[*rpc.ProblemReport]{report: in, cost: size, received: now}, problemLimits) {
+	if !reports.put(source, entry[*rpc.ProblemReport]{report: in, cost: size, received: now}, problemLimits) {
 		return status.Errorf(codes.ResourceExhausted, "this node keeps at most %d bytes of problems", maxProblemBytes)
 	}
 	return nil
@@ -39,7 +53,7 @@ func (p *Problems) Record(in *rpc.ProblemReport, now time.Time) error {
 
 // Fresh returns the reports that still count. They are shared and read only.
 func (p *Problems) Fresh(now time.Time) (all []*rpc.ProblemReport) {
-	for _, stored := range p.reports.fresh(now, problemLimits) {
+	for _, stored := range append(p.reports.fresh(now, problemLimits), p.guards.fresh(now, problemLimits)...) {
 		all = append(all, stored.report)
 	}
 	return all

@@ -130,9 +130,8 @@ func (v *verdict) refusal(code protocol.Code, message string) *protocol.Error {
 
 // unchecked returns the refusal for a message that the moderation hook could not check.
 func (s *Service) unchecked() *protocol.Error {
-	e := &protocol.Error{Code: protocol.Unchecked, Message: "the message could not be checked because the moderation hook is not responding; send it again", RetryAfter: uncheckedWait}
-	if s.hook != nil {
-		e.RetryAfter = ceilMS(s.hook.Wait())
+	if s.hook == nil {
+		return &protocol.Error{Code: protocol.Unchecked, Message: "this room needs a moderation hook, and this edge has none; an operator has to set filter.hook.address", RetryAfter: uncheckedWait}
 	}
-	return e
+	return &protocol.Error{Code: protocol.Unchecked, Message: "the message could not be checked because the moderation hook is not responding; send it again", RetryAfter: ceilMS(s.hook.Wait())}
 }

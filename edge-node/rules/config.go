@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
@@ -115,4 +117,26 @@ func readKeys(paths []string) (keys []ed25519.PublicKey, err error) {
 		}
 	}
 	return keys, nil
+}
+
+// Fingerprints reads the key files, and returns the ids of their keys. It leaves out the files in unread.
+func (c Config) Fingerprints(unread []string) ([]string, error) {
+	keys, err := readKeys(c.WithoutFiles(unread).Keys)
+	return keyIDs(keys), err
+}
+
+// WithoutFiles returns the configuration without the given key files.
+func (c Config) WithoutFiles(paths []string) Config {
+	c.Keys = slices.DeleteFunc(slices.Clone(c.Keys), func(path string) bool { return slices.Contains(paths, filepath.Clean(path)) })
+	return c
+}
+
+// Fingerprints returns the ids of the keys that may sign rules.
+func (s *Enforcer) Fingerprints() []string { return keyIDs(s.keys) }
+
+func keyIDs(keys []ed25519.PublicKey) (ids []string) {
+	for _, key := range keys {
+		ids = append(ids, bundle.KeyID(key))
+	}
+	return ids
 }

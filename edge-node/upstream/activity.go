@@ -24,14 +24,15 @@ func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) 
 	return rpc.NewActivityClient(l.conn).Report(ctx, figures)
 }
 
-// ReportProblems gives the core node this edge's current problems. An older node returns codes.Unimplemented.
-func (c *Client) ReportProblems(ctx context.Context, problems []*rpc.Problem) error {
+// ReportProblems gives the core node this edge's current problems and guards. An older node returns codes.Unimplemented.
+func (c *Client) ReportProblems(ctx context.Context, problems []*rpc.Problem, guards []*rpc.Guard) error {
 	l := c.acquireLink()
 	if l == nil {
 		return unavailable()
 	}
 	defer l.conn.release()
 
-	_, err := rpc.NewActivityClient(l.conn).ReportProblems(ctx, &rpc.ProblemReport{Source: "edge " + c.cfg.Edge, Region: c.cfg.Region, Problems: problems})
+	report := &rpc.ProblemReport{Source: "edge " + c.cfg.Edge, Region: c.cfg.Region, Incarnation: c.cfg.Incarnation, Problems: problems, Guards: guards}
+	_, err := rpc.NewActivityClient(l.conn).ReportProblems(ctx, report)
 	return err
 }

@@ -27,7 +27,7 @@ func (c Config) CheckFiles() (warnings []string, err error) {
 
 // warnings names the settings that have no effect on this machine. They are not errors, so that machines can share a file.
 func (p parts) warnings() (warnings []string) {
-	coreSections := []string{"certificate_life", "core", "console", "storage", "oidc", "webhooks"}
+	coreSections := []string{"certificate_life", "backup", "core", "console", "storage", "oidc", "webhooks"}
 	unset := Default()
 	defaults := config.Settings(&unset, nil)
 	for i, setting := range config.Settings(&p.cfg, nil) {
@@ -48,7 +48,7 @@ func (p parts) warnings() (warnings []string) {
 	}
 
 	// This is only a warning, because a problem with backups must not stop the chat.
-	if err := preflight.WritableDir(p.cfg.Backup.To); err != nil && !location.IsBucket(p.cfg.Backup.To) {
+	if err := preflight.WritableDir(p.cfg.Backup.To); err != nil && p.m.Role == pki.Core && !location.IsBucket(p.cfg.Backup.To) {
 		warnings = append(warnings, "backups will fail: "+err.Error())
 	}
 	return warnings
@@ -71,8 +71,8 @@ func (c Config) load() (parts, error) {
 		errs = append(errs, checkKeys(m))
 	} else {
 		// The cluster's own keys do not exist yet, so check only the files that the user has configured.
-		edge.Auth = c.Auth
-		edge.Filter = c.Filter
+		edge.Auth = c.Auth.WithoutFiles(p.clusterKeys())
+		edge.Filter = c.Filter.WithoutFiles(p.clusterKeys())
 		console.Auth.Keys = nil
 		console.Webhooks = c.Webhooks
 	}
@@ -82,8 +82,6 @@ func (c Config) load() (parts, error) {
 	if m.Role == pki.Core {
 		_, err = console.CheckOwnFiles()
 		errs = append(errs, inSection("console", err), inSection("core", p.core().Validate()))
-	} else if c.Backup.To != "" {
-		errs = append(errs, errors.New("backup.to: this machine is only an edge; set it on a core machine"))
 	}
 
 	if c.tlsMode() == tlsACME {

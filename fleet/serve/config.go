@@ -49,6 +49,7 @@ type Config struct {
 	TLS    string `yaml:"tls" value:"MODE" help:"acme, files (listen.cert and listen.key), or proxy if a reverse proxy terminates TLS; empty: files if listen.cert is set, otherwise acme"`
 
 	Join        string   `yaml:"join" value:"TOKEN" help:"first start: join a cluster, with a token from barrage serve invite"`
+	JoinForce   bool     `yaml:"join_force" help:"join even if this machine would skip a check that the cluster makes, such as its moderation hook"`
 	Adopt       string   `yaml:"adopt" value:"DIR" help:"first start: copy the data of barrage dev, without its keys"`
 	Restore     []string `yaml:"restore" value:"SOURCE" help:"first start: restore these backups or core directories"`
 	Identity    string   `yaml:"restore_identity" value:"FILE" help:"age identity file that decrypts the backups"`
@@ -166,6 +167,9 @@ func (c Config) Validate() error {
 
 	if c.Join != "" && c.imports() || c.Adopt != "" && len(c.Restore) > 0 {
 		reject("join, adopt, restore: use only one of them")
+	}
+	if c.JoinForce && c.Join == "" {
+		reject("join_force has no effect without join; remove it")
 	}
 	if c.Identity != "" && len(c.Restore) == 0 {
 		reject("restore_identity has no effect without restore; remove it")

@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/stack"
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -57,7 +58,14 @@ func (ms *membership) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	grant, err := enroll.Client{Name: ms.m.Name, Key: key}.Join(ctx, ms.cfg.Join)
+
+	var guards guard.Set
+	if !ms.cfg.JoinForce {
+		if guards, err = ms.guards(); err != nil {
+			return err
+		}
+	}
+	grant, err := enroll.Client{Name: ms.m.Name, Key: key}.Join(ctx, ms.cfg.Join, guards)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/serve/acme"
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/stack"
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
@@ -181,7 +182,8 @@ func (s *server) startCore(ctx context.Context) error {
 
 	joins := &enroll.Server{
 		Core: rpc.NewOperatorClient(conn), State: s.state, Life: s.cfg.CertificateLife,
-		Keys: func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
+		Keys:        func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
+		CheckGuards: func(joining guard.Set) error { return s.checkJoin(joining, s.state().GetPolicies()) },
 	}
 	if joins.CA, err = pki.LoadCA(s.m.path(keysDir)); err != nil {
 		return err
@@ -315,7 +317,7 @@ func (s *server) started(firstStart bool) {
 	if firstStart && s.cfg.Log.Format != "json" {
 		greet(s.out, s.parts)
 	}
-	if s.cfg.Backup.To != "" {
+	if s.cfg.Backup.To != "" && s.m.Role == pki.Core {
 		s.background(func(ctx context.Context) { backupSchedule{s.parts}.run(ctx, &s.backup, s.log) })
 	}
 }

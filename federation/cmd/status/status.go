@@ -95,7 +95,11 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 	fmt.Fprintf(&b, "cluster   %s\n", cmp.Or(s.Cluster, "-"))
 	fmt.Fprintf(&b, "nodes     %d of %d reachable\n", len(st.GetNodes()), len(st.GetNodes())+len(st.GetUnreachable()))
 	fmt.Fprintf(&b, "edges     %d\n", len(st.GetState().GetEdges()))
-	fmt.Fprintf(&b, "survives  %s\n\n", s.Survives)
+	fmt.Fprintf(&b, "survives  %s\n", s.Survives)
+	for _, change := range s.Changes {
+		fmt.Fprintf(&b, "changing  %s\n", operator.Printable(change))
+	}
+	b.WriteString("\n")
 
 	if s.Healthy() {
 		return b.String() + "no problems\n"

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -34,13 +35,14 @@ type Client struct {
 	Key  ed25519.PrivateKey
 }
 
-// Join uses a token. The same client may repeat it until the token expires.
-func (c Client) Join(ctx context.Context, token string) (*Grant, error) {
+// Join uses a token. The same client may repeat it until the token expires. guards describes the machine's edge;
+// without any, the cluster does not check them.
+func (c Client) Join(ctx context.Context, token string, guards guard.Set) (*Grant, error) {
 	t, err := ParseToken(token)
 	if err != nil {
 		return nil, Rejection(err.Error())
 	}
-	return c.request(ctx, t.Cores, t.Pin, request{c.Name, token})
+	return c.request(ctx, t.Cores, t.Pin, request{Name: c.Name, Token: token, Guards: guards})
 }
 
 // Renew gets a new certificate for an edge that is still a member.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -28,6 +29,8 @@ const (
 type request struct {
 	Name  string `json:"name"`
 	Token string `json:"token,omitempty"` // empty: a renewal
+
+	Guards guard.Set `json:"guards,omitempty"` // of a joining machine; empty: they are not checked
 }
 
 type response struct {
@@ -51,7 +54,9 @@ type Server struct {
 	State       func() *rpc.ControlState
 	// Keys returns the files that a machine with a role may have.
 	Keys func(pki.Role) (map[string][]byte, error)
-	Life time.Duration // of certificates
+	// CheckGuards returns a Rejection if a machine with these guards must not join.
+	CheckGuards func(guard.Set) error
+	Life        time.Duration // of certificates
 }
 
 // Extension returns the server as a protocol of core's port.
@@ -121,6 +126,10 @@ func (s *Server) admit(ctx context.Context, req request, keyHash []byte) (*Grant
 		if err != nil {
 			return nil, Rejection(err.Error())
 		}
+		if err := s.CheckGuards(req.Guards); err != nil { // before the token is spent
+			return nil, err
+		}
+
 		role = t.Role
 		machine.Core = t.Role == pki.Core
 		machine.Token = t.ID

@@ -14,6 +14,9 @@ import (
 // onlyKubernetes are the alerts of the rollout controller, whose state is in Kubernetes and Git.
 var onlyKubernetes = []problem.Kind{"controller-absent", "rollout-rejected", "rollout-stuck"}
 
+// onlyStatus are the kinds that need the settings of all edges, or the policies. Metrics have neither.
+var onlyStatus = []problem.Kind{problem.EdgesDiffer, problem.PolicyNotEnforced}
+
 func TestEveryAlertHasAKindOfProblem(t *testing.T) {
 	read := func(path string) string {
 		text, err := os.ReadFile("../../../" + path)
@@ -38,7 +41,7 @@ func TestEveryAlertHasAKindOfProblem(t *testing.T) {
 	// Metrics do not say why a room shard has no leader, so one alert covers both kinds.
 	alerts[problem.LostZone] = alerts[problem.CoreHasNoLeader]
 	for _, k := range kinds {
-		if alerts[k] == "" {
+		if alerts[k] == "" && !slices.Contains(onlyStatus, k) {
 			t.Errorf("the kind %s has no alert", k)
 		}
 	}

@@ -58,11 +58,12 @@ type Summary struct {
 	Cluster  string                     `json:"cluster"`
 	Survives string                     `json:"survives" doc:"which further loss the cluster survives now, for people"`
 	Problems []Item                     `json:"problems" doc:"symptoms first, then causes in the whole cluster, then by region and source"`
+	Changes  []string                   `json:"changes,omitempty" doc:"differences between edges that a rolling change can explain; they become problems if they last"`
 }
 
 // Summarize evaluates the status of a cluster.
 func Summarize(st *rpc.ClusterStatusResponse, now time.Time) Summary {
-	return Summary{Service: experience.OfRegions(st), Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now)}
+	return Summary{Service: experience.OfRegions(st), Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now), Changes: changes(st)}
 }
 
 // Healthy reports whether the service of every region is known, and nothing needs an operator.
@@ -80,6 +81,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 		l.excuseFollowers(st)
 		l.addShards(st)
 		l.addEdges(st)
+		l.addGuards(st)
 		l.addMachines(st.GetState())
 		l.addFederation(st, now)
 		l.addSanctions(st.GetState(), now)

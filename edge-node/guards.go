@@ -1,0 +1,42 @@
+package edgenode
+
+import (
+	"errors"
+
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
+)
+
+// Guards describes who an edge with this configuration would admit, and what it would check. It reads the key files,
+// except those in shared. Those are the same on all edges, and need not exist yet.
+func (c Config) Guards(shared ...string) (guard.Set, error) {
+	tokenKeys, tokenErr := c.Auth.Fingerprints(shared)
+	filterKeys, filterErr := c.Filter.Fingerprints(shared)
+	return c.guards(tokenKeys, filterKeys), errors.Join(tokenErr, filterErr)
+}
+
+// guards describes the running edge, with the keys that it has loaded.
+func (e *Edge) guards() guard.Set {
+	fromFiles, fetched := e.verifier.Fingerprints()
+	set := e.cfg.guards(fromFiles, e.rules.Fingerprints())
+	if len(fetched) > 0 {
+		set.Put(guard.FetchedKeys, fetched...)
+	}
+	return set
+}
+
+func (c Config) guards(tokenKeys, filterKeys []string) guard.Set {
+	set := c.Auth.Guards()
+	set.Put(guard.TokenKeys, tokenKeys...)
+	set.PutPresent(guard.Anonymous, c.Anonymous)
+	set.Put(guard.Origins, c.Listen.Origins...)
+	set.PutPresent(guard.RequireOrigin, c.Listen.RequireOrigin)
+
+	set.Put(guard.FilterKeys, filterKeys...)
+	set.PutPresent(guard.Hook, c.Filter.Hook.Address != "")
+
+	set.PutPresent(guard.Admission, c.Admission.Address != "")
+	if c.Admission.Address != "" {
+		set.Put(guard.AdmissionConnect, c.Admission.Connect)
+	}
+	return set
+}

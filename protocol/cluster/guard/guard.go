@@ -1,0 +1,130 @@
+// Package guard describes the settings by which an edge decides who gets in and what is checked, and compares those of
+// two edges. Clients move between edges, so a guard that one edge lacks protects nothing.
+//
+// A description has no secrets. Keys appear as fingerprints. Of a service it says only that there is one, because its
+// URL may hold a password, and regions may reach it at different addresses.
+package guard
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// The settings, by their keys in an edge's configuration.
+const (
+	Anonymous        = "anonymous"
+	Origins          = "listen.origins"
+	RequireOrigin    = "listen.require_origin"
+	Issuers          = "auth.issuer"
+	Audience         = "auth.audience"
+	ClientIDs        = "auth.client_ids"
+	Prefix           = "auth.prefix"
+	TokenKeys        = "auth.keys" //nolint:gosec // the name of a setting
+	KeySetURL        = "auth.jwks_url"
+	FetchedKeys      = "the keys from auth.jwks_url"
+	AllowNoExpiry    = "auth.allow_no_expiry"
+	Admission        = "admission.address"
+	AdmissionConnect = "admission.connect"
+	Hook             = "filter.hook.address"
+	FilterKeys       = "filter.keys"
+)
+
+// Present is the value of a switch that is on, and of a service that is configured.
+const Present = "set"
+
+// maxValueBytes bounds the values of one setting, so that core nodes can keep the reports of many edges.
+const maxValueBytes = 1024
+
+// A Set has the sorted values of an edge's settings. A setting that is not set has no values. A setting that is missing
+// is not known, or does not apply, and is never compared.
+type Set map[string][]string
+
+// Put records the values of a setting. If they are too long, it records their digest.
+func (s Set) Put(setting string, values ...string) {
+	values = slices.Compact(slices.Sorted(slices.Values(values)))
+	if text := strings.Join(values, "\n"); len(text) > maxValueBytes {
+		values = []string{fmt.Sprintf("%d values with the digest %.8x", len(values), sha256.Sum256([]byte(text)))}
+	}
+	s[setting] = values
+}
+
+// PutPresent records whether a switch is on, or a service is configured.
+func (s Set) PutPresent(setting string, present bool) {
+	s[setting] = nil
+	if present {
+		s[setting] = []string{Present}
+	}
+}
+
+// A Difference is a setting in which one edge differs from another.
+type Difference struct {
+	Setting    string
+	Own, Other []string
+}
+
+// Compare returns the settings in which s differs from other, sorted by name.
+func (s Set) Compare(other Set) (differences []Difference) {
+	for _, setting := range slices.Sorted(maps.Keys(s)) {
+		otherValues, known := other[setting]
+		if known && !agree(setting, s[setting], otherValues) {
+			differences = append(differences, Difference{Setting: setting, Own: s[setting], Other: otherValues})
+		}
+	}
+	return differences
+}
+
+func agree(setting string, a, b []string) bool {
+	if setting != FetchedKeys {
+		return slices.Equal(a, b)
+	}
+
+	// Edges fetch a key set at different times, so one common key is enough. An edge without any has yet to fetch it.
+	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
+}
+
+// Bypasses reports whether the own values let through what the other values stop.
+func (d Difference) Bypasses() bool {
+	switch d.Setting {
+	case Hook, Admission, RequireOrigin, FilterKeys, Prefix: // each value adds a check
+		return !containsAll(d.Own, d.Other)
+	case AdmissionConnect:
+		return slices.Contains(d.Own, "off") || slices.Contains(d.Other, "closed")
+	case Audience, ClientIDs: // no value accepts other tokens than any value does
+		return len(d.Own) == 0 || !containsAll(d.Other, d.Own)
+	}
+	return !containsAll(d.Other, d.Own) // each value admits more clients
+}
+
+func containsAll(values, wanted []string) bool {
+	return !slices.ContainsFunc(wanted, func(value string) bool { return !slices.Contains(values, value) })
+}
+
+// Describe returns the values of a setting for people.
+func Describe(values []string) string {
+	switch {
+	case len(values) == 0:
+		return "not set"
+	case len(values) == 1 && values[0] == Present:
+		return Present
+	}
+	return "[" + strings.Join(values, ", ") + "]"
+}
+
+// Unenforced returns the patterns of the policies that ask for a service which the edge lacks, by its setting.
+func (s Set) Unenforced(policies *rpc.Policies) map[string][]string {
+	patterns := map[string][]string{}
+	for _, policy := range policies.GetPolicies() {
+		for setting, mode := range map[string]string{Hook: policy.GetHook(), Admission: policy.GetAdmission()} {
+			values, known := s[setting]
+			if known && len(values) == 0 && mode != "" && mode != "off" {
+				patterns[setting] = append(patterns[setting], policy.GetPattern())
+			}
+		}
+	}
+	return patterns
+}

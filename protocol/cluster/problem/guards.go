@@ -1,0 +1,130 @@
+package problem
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Edges differ during every rolling change, so a difference is a problem only if it lasts.
+const (
+	// settledAfter is the time without a restart or a new value after which a rolling change has stopped.
+	settledAfter = 2 * time.Minute
+	// maxRollingChange is how long a difference may last while edges keep starting, as they do with an autoscaler.
+	maxRollingChange = time.Hour
+	// maxSlowChange is how long regions may differ in a rollout in waves, and edges in the keys that they have fetched.
+	maxSlowChange = 12 * time.Hour
+)
+
+// addGuards reports the lasting differences between edges, and the policies that edges cannot enforce. They are
+// problems of the whole cluster, because clients move between edges.
+func (l *list) addGuards(st *rpc.ClusterStatusResponse) {
+	edges := guard.Edges(st)
+	for _, d := range disagreements(edges) {
+		if d.lasts(st.GetState()) {
+			l.add("", "", EdgesDiffer.Because("%s", d))
+		}
+	}
+
+	lacking := map[string][]guard.Edge{} // by setting
+	patterns := map[string][]string{}
+	for _, edge := range edges {
+		for setting, asking := range edge.Set.Unenforced(st.GetState().GetPolicies()) {
+			lacking[setting] = append(lacking[setting], edge)
+			patterns[setting] = asking
+		}
+	}
+	for setting, edges := range lacking {
+		l.add("", "", PolicyNotEnforced.Because("the policy for %s needs %s, which is not set on %s", strings.Join(patterns[setting], ", "), setting, guard.Names(edges)))
+	}
+}
+
+// changes describes the differences between edges that a rolling change can explain.
+func changes(st *rpc.ClusterStatusResponse) (texts []string) {
+	for _, d := range disagreements(guard.Edges(st)) {
+		if !d.lasts(st.GetState()) {
+			texts = append(texts, d.String())
+		}
+	}
+	return texts
+}
+
+// A disagreement is a setting in which edges differ.
+type disagreement struct {
+	setting string
+	groups  [][]guard.Edge // the edges of a group agree; there are at least two groups
+}
+
+// disagreements returns the settings in which edges differ, sorted by name.
+func disagreements(edges []guard.Edge) (all []disagreement) {
+	groups := map[string][][]guard.Edge{} // by setting
+	for _, edge := range edges {
+		for setting, values := range edge.Set {
+			own := guard.Set{setting: values}
+			i := slices.IndexFunc(groups[setting], func(group []guard.Edge) bool { return len(own.Compare(group[0].Set)) == 0 })
+			if i < 0 {
+				groups[setting] = append(groups[setting], []guard.Edge{edge})
+			} else {
+				groups[setting][i] = append(groups[setting][i], edge)
+			}
+		}
+	}
+
+	for _, setting := range slices.Sorted(maps.Keys(groups)) {
+		if len(groups[setting]) > 1 {
+			all = append(all, disagreement{setting, groups[setting]})
+		}
+	}
+	return all
+}
+
+func (d disagreement) String() string {
+	var parts []string
+	for _, group := range d.groups {
+		parts = append(parts, guard.Describe(group[0].Set[d.setting])+" on "+guard.Names(group))
+	}
+	return fmt.Sprintf("edges differ in %s: %s", d.setting, strings.Join(parts, "; "))
+}
+
+// lasts reports whether the disagreement is too old for a rolling change.
+func (d disagreement) lasts(state *rpc.ControlState) bool {
+	var groupAges, edgeAges []time.Duration
+	for _, group := range d.groups {
+		var oldest time.Duration
+		for _, edge := range group {
+			oldest = max(oldest, edge.Ages[d.setting])
+			edgeAges = append(edgeAges, edge.Ages[d.setting])
+		}
+		groupAges = append(groupAges, oldest)
+	}
+
+	// The disagreement began when the second group appeared.
+	slices.Sort(groupAges)
+	age := groupAges[len(groupAges)-2]
+
+	// Machines of "barrage serve" are not changed in waves.
+	mayBeWave := len(state.GetMachines()) == 0 && !d.splitsRegion()
+	if mayBeWave || d.setting == guard.FetchedKeys {
+		return age >= maxSlowChange
+	}
+	return age >= maxRollingChange || slices.Min(edgeAges) >= settledAfter
+}
+
+// splitsRegion reports whether edges of one region disagree.
+func (d disagreement) splitsRegion() bool {
+	groupOf := map[string]int{} // by region
+	for i, group := range d.groups {
+		for _, edge := range group {
+			if other, seen := groupOf[edge.Region]; seen && other != i {
+				return true
+			}
+			groupOf[edge.Region] = i
+		}
+	}
+	return false
+}
