@@ -43,7 +43,7 @@ func TestTokensOfRequestsAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.Reload()
-	if _, err := v.VerifyRequest(t.Context(), raw); codeOf(err) != protocol.CloseUnauthenticated {
+	if _, err := v.VerifyRequest(t.Context(), raw); codeOf(err) != protocol.CloseTokenExpired {
 		t.Errorf("after its key was replaced: %v", err)
 	}
 }

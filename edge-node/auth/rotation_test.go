@@ -99,3 +99,32 @@ func TestUnusableKeySetIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestClaimsKnowWhenTheirKeyIsRemoved(t *testing.T) {
+	old, kept, stranger := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
+	path := file(t, slices.Concat(old.public, kept.public))
+	v := verifier(t, Config{Issuer: Issuer{Keys: []string{"EdDSA:" + path}}})
+	var verified []*Claims
+	for _, k := range []keyPair{old, kept} {
+		c, err := v.Verify(t.Context(), k.sign(t, claims(), ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		verified = append(verified, c)
+	}
+
+	if err := os.WriteFile(path, kept.public, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	v.Reload()
+
+	if !verified[0].KeyRemoved() || verified[1].KeyRemoved() {
+		t.Errorf("got removed %t for the old key and %t for the other, want true and false", verified[0].KeyRemoved(), verified[1].KeyRemoved())
+	}
+	if _, err := v.Verify(t.Context(), old.sign(t, claims(), "")); codeOf(err) != protocol.CloseTokenExpired {
+		t.Errorf("the removed key: got %v, want a request for a new token", err)
+	}
+	if _, err := v.Verify(t.Context(), stranger.sign(t, claims(), "")); codeOf(err) != protocol.CloseUnauthenticated {
+		t.Errorf("an unknown key: got %v, want unauthenticated", err)
+	}
+}

@@ -27,8 +27,8 @@ const maxTokenLife = 24 * time.Hour
 
 // Command returns the command "barrage serve".
 func Command() *cli.Command {
-	removeDefaults := operator.Defaults()
-	removeDefaults.Timeout = time.Minute
+	slowDefaults := operator.Defaults()
+	slowDefaults.Timeout = time.Minute
 
 	return &cli.Command{
 		Name: "serve", Summary: "Run a production server: all of Barrage in one process",
@@ -50,7 +50,15 @@ barrage serve --domain chat.example.com --tls proxy --backup-to s3://backups/cha
 			{
 				Name: "remove", Args: "NAME", Summary: "Remove a machine from the cluster",
 				About:    "A core machine still has the cluster's keys afterwards, so erase its data directory.",
-				Examples: "barrage serve remove chat3.example.com", Action: operator.Do(removeDefaults, removeMachine),
+				Examples: "barrage serve remove chat3.example.com", Action: operator.Do(slowDefaults, removeMachine),
+			},
+			{
+				Name: "rotate-key", Summary: "Replace the key for chat tokens on all machines",
+				About: `
+Run it on a core machine. It creates a new keys/tokens.key, and all machines accept both keys.
+When your back end signs with the new key, run it again with --finish.`,
+				Examples: "barrage serve rotate-key\nbarrage serve rotate-key --finish",
+				Action:   operator.Do(rotateOptions{Options: slowDefaults}, rotateKey),
 			},
 			{
 				Name: "console", Summary: "Print a link that signs you in to this machine's console",
@@ -143,7 +151,18 @@ func listMachines(ctx context.Context, c operator.Call, _ *operator.Options) err
 		return err
 	}
 
-	state := status.GetState()
+	list := machinesOf(status.GetState())
+	return c.Print(list, func(w io.Writer) error {
+		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(t, "NAME\tROLE\tSERVING")
+		for _, m := range list {
+			fmt.Fprintf(t, "%s\t%s\t%t\n", operator.Printable(m.Name), m.Role, m.Serving)
+		}
+		return t.Flush()
+	})
+}
+
+func machinesOf(state *rpc.ControlState) []machineView {
 	serving := map[string]bool{}
 	for _, e := range state.GetEdges() {
 		serving[e.GetName()] = true
@@ -166,15 +185,7 @@ func listMachines(ctx context.Context, c operator.Call, _ *operator.Options) err
 			list = append(list, machineView{name, pki.Edge, true})
 		}
 	}
-
-	return c.Print(list, func(w io.Writer) error {
-		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(t, "NAME\tROLE\tSERVING")
-		for _, m := range list {
-			fmt.Fprintf(t, "%s\t%s\t%t\n", operator.Printable(m.Name), m.Role, m.Serving)
-		}
-		return t.Flush()
-	})
+	return list
 }
 
 func removeMachine(ctx context.Context, c operator.Call, _ *operator.Options) error {

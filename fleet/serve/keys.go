@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
@@ -15,8 +16,8 @@ import (
 
 // Files in keysDir, besides those of the CA and the word lists.
 const (
-	tokensKey     = "tokens.key"
-	tokensPublic  = "tokens.pub"
+	tokensKey     = tokenkey.PrivateFile
+	tokensPublic  = tokenkey.PublicFile
 	adminKey      = "admin.key"
 	adminPublic   = "admin.pub"
 	webhookSecret = "webhooks.secret"
@@ -87,11 +88,12 @@ func readKeys(m machine, role pki.Role) (map[string][]byte, error) {
 	return files, nil
 }
 
-func writeKeys(m machine, files map[string][]byte) error {
+// writeKeys writes the files with the given names.
+func writeKeys(m machine, files map[string][]byte, names ...string) error {
 	if err := os.MkdirAll(m.path(keysDir), 0o700); err != nil {
 		return err
 	}
-	for _, name := range keyFiles(m.Role) {
+	for _, name := range names {
 		if len(files[name]) == 0 {
 			return fmt.Errorf("the core machine has sent no %s; check that file there", name)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
+	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -26,7 +27,8 @@ const refreshEvery = 10 * time.Minute
 // A membership keeps a machine's keys, certificates and list of peers current. It alone writes machineFile.
 type membership struct {
 	parts
-	life time.Duration // lifetime of its certificates; an edge derives it from the one that core offers
+	life      time.Duration // lifetime of its certificates; an edge derives it from the one that core offers
+	tokenKeys *tokenkey.Store
 }
 
 // prepare creates or fetches what the parts need to start.
@@ -73,7 +75,7 @@ func (ms *membership) join(ctx context.Context) error {
 	if err := checkNoOtherKeys(ms.m, grant.Keys); err != nil {
 		return err
 	}
-	if err := errors.Join(writeKeys(ms.m, grant.Keys), grant.Edge.Write(ms.m.certificateDir(pki.Edge))); err != nil {
+	if err := errors.Join(writeKeys(ms.m, grant.Keys, keyFiles(ms.m.Role)...), grant.Edge.Write(ms.m.certificateDir(pki.Edge))); err != nil {
 		return err
 	}
 
@@ -169,7 +171,10 @@ func (ms *membership) renewEdge(ctx context.Context) error {
 	if ms.renewalDue(pki.Edge) {
 		err = grant.Edge.Write(ms.m.certificateDir(pki.Edge))
 	}
-	return errors.Join(err, writeKeys(ms.m, grant.Keys), ms.setPeers(grant.Cores))
+
+	// These keys have no version, so they count only until the first rotation.
+	err = errors.Join(err, ms.tokenKeys.Adopt(tokenkey.Keys{Public: grant.Keys[tokensPublic]}))
+	return errors.Join(err, writeKeys(ms.m, grant.Keys, pki.FileCA, stack.FilterPublic), ms.setPeers(grant.Cores))
 }
 
 func (ms *membership) setPeers(addresses []string) error {

@@ -42,6 +42,8 @@ type server struct {
 	stack  *stack.Stack
 	acme   *acme.Manager // nil with other sources of TLS
 
+	tokenKeys *keyFollower
+
 	core    atomic.Pointer[core.Core] // core and console are nil on an edge machine
 	console *federation.Service
 	edge    *edgenode.Edge
@@ -138,7 +140,8 @@ func (s *server) start(ctx context.Context) (err error) {
 		}
 	}
 
-	member := &membership{s.parts, s.cfg.CertificateLife}
+	s.tokenKeys = newKeyFollower(s.m, s.log)
+	member := &membership{s.parts, s.cfg.CertificateLife, s.tokenKeys.Store}
 	if err := member.prepare(ctx); err != nil {
 		return err
 	}
@@ -184,6 +187,7 @@ func (s *server) startCore(ctx context.Context) error {
 		Core: rpc.NewOperatorClient(conn), State: s.state, Life: s.cfg.CertificateLife,
 		Keys:        func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
 		CheckGuards: func(joining guard.Set) error { return s.checkJoin(joining, s.state().GetPolicies()) },
+		TokenKeys:   s.tokenKeys.Store, Rotate: s.tokenKeys.rotate,
 	}
 	if joins.CA, err = pki.LoadCA(s.m.path(keysDir)); err != nil {
 		return err
@@ -232,10 +236,12 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 		opts.ForeignMemory = node.ExcessMemory
 	}
 
+	s.tokenKeys.pull(ctx) // a key may have been removed while this machine was off
 	s.edge, err = s.stack.StartEdge(ctx, cfg, opts)
 	if err != nil {
 		return err
 	}
+	s.background(func(ctx context.Context) { s.tokenKeys.run(ctx, s.edge.Reload) })
 	s.background(func(ctx context.Context) { s.m.saveBackEnds(ctx, s.edge.BackEnds, s.log) })
 
 	if cfg.Listen.Cert != "" {

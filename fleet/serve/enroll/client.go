@@ -54,7 +54,7 @@ func (c Client) request(ctx context.Context, cores []string, pin []byte, req req
 	var failures []string
 	inOtherCluster := 0
 	for _, address := range cores {
-		grant, err := c.exchange(ctx, address, pin, req)
+		grant, err := c.requestFrom(ctx, address, pin, req)
 		if err == nil || errors.As(err, new(Rejection)) {
 			return grant, err
 		}
@@ -70,16 +70,29 @@ func (c Client) request(ctx context.Context, cores []string, pin []byte, req req
 	return nil, fmt.Errorf("no core machine could be used; check that they run, and that their firewalls admit this machine: %s", strings.Join(failures, "; "))
 }
 
-func (c Client) exchange(ctx context.Context, address string, pin []byte, req request) (*Grant, error) {
+func (c Client) requestFrom(ctx context.Context, address string, pin []byte, req request) (*Grant, error) {
 	template := &x509.Certificate{} // only its key counts
 	selfSigned, err := x509.CreateCertificate(rand.Reader, template, template, c.Key.Public(), c.Key)
 	if err != nil {
 		return nil, err
 	}
 
+	res, err := exchange(ctx, address, pin, tls.Certificate{Certificate: [][]byte{selfSigned}, PrivateKey: c.Key}, req)
+	switch {
+	case err != nil:
+		return nil, err
+	case res.Temporary:
+		return nil, errors.New(res.Error)
+	case res.Grant == nil:
+		return nil, Rejection(res.Error)
+	}
+	return res.Grant, nil
+}
+
+func exchange(ctx context.Context, address string, pin []byte, own tls.Certificate, req request) (*response, error) {
 	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: requestTimeout}, Config: &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{alpn},
-		Certificates:       []tls.Certificate{{Certificate: [][]byte{selfSigned}, PrivateKey: c.Key}},
+		Certificates:       []tls.Certificate{own},
 		InsecureSkipVerify: true, // the pin replaces the system's roots and the host name
 		VerifyConnection:   func(state tls.ConnectionState) error { return verifyCore(state, pin) },
 	}}
@@ -97,15 +110,7 @@ func (c Client) exchange(ctx context.Context, address string, pin []byte, req re
 
 	var res response
 	err = json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&res)
-	switch {
-	case err != nil:
-		return nil, err
-	case res.Temporary:
-		return nil, errors.New(res.Error)
-	case res.Grant == nil:
-		return nil, Rejection(res.Error)
-	}
-	return res.Grant, nil
+	return &res, err
 }
 
 // verifyCore checks that the peer is a core node of the pinned CA, before the token is sent.

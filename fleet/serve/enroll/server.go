@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/port"
+	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -31,12 +32,16 @@ type request struct {
 	Token string `json:"token,omitempty"` // empty: a renewal
 
 	Guards guard.Set `json:"guards,omitempty"` // of a joining machine; empty: they are not checked
+
+	TokenKeys *keysRequest `json:"token_keys,omitempty"` // if it is set, the other fields are not used
 }
 
 type response struct {
 	Grant     *Grant `json:"grant,omitempty"`
 	Error     string `json:"error,omitempty"`
 	Temporary bool   `json:"temporary,omitempty"`
+
+	TokenKeys *tokenkey.Keys `json:"token_keys,omitempty"`
 }
 
 // A Grant is what a member gets.
@@ -57,6 +62,10 @@ type Server struct {
 	// CheckGuards returns a Rejection if a machine with these guards must not join.
 	CheckGuards func(guard.Set) error
 	Life        time.Duration // of certificates
+
+	TokenKeys *tokenkey.Store
+	// Rotate takes a step of a rotation of the TokenKeys.
+	Rotate func(context.Context, tokenkey.Step) error
 }
 
 // Extension returns the server as a protocol of core's port.
@@ -96,9 +105,13 @@ func (s *Server) serve(ctx context.Context, conn *tls.Conn) {
 
 	ctx, cancel := context.WithTimeout(ctx, timeout/2)
 	defer cancel()
-	keyHash := hash(conn.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo)
-	grant, err := s.admit(ctx, req, keyHash)
-	res := response{Grant: grant}
+	var res response
+	var err error
+	if caller := conn.ConnectionState(); req.TokenKeys != nil {
+		res.TokenKeys, err = s.tokenKeys(ctx, *req.TokenKeys, caller)
+	} else {
+		res.Grant, err = s.admit(ctx, req, hash(caller.PeerCertificates[0].RawSubjectPublicKeyInfo))
+	}
 	if err != nil {
 		res = response{Error: err.Error(), Temporary: !errors.As(err, new(Rejection))}
 	}

@@ -1,6 +1,6 @@
 // Package enroll lets a machine join a cluster with a token, and an edge renew its certificate. A machine is known by a
-// key of its own, which never expires, so it can renew after any time off. Each exchange is one JSON request and one
-// response on a core node's port. The package reads and writes no files.
+// key of its own, which never expires, so it can renew after any time off. Members also get the current keys for chat
+// tokens here. Each exchange is one JSON request and one response on a core node's port.
 package enroll
 
 import (

@@ -104,18 +104,21 @@ func (h *host) userToken() string {
 // publish sends a message to the server API, until the status or the body of the response has a text.
 func (h *host) publish(token, message, want string) {
 	h.t.Helper()
-	h.await(want, func() (string, error) {
-		body := fmt.Sprintf(`{"text":%q,"key":%[1]q}`, message)
-		req, _ := http.NewRequestWithContext(h.t.Context(), http.MethodPost, "http://"+h.http+"/v1/rooms/lobby/messages", strings.NewReader(body))
-		req.Header.Set("Authorization", "Bearer "+token)
-		res, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return "", err
-		}
-		defer res.Body.Close()
-		text, err := io.ReadAll(res.Body)
-		return res.Status + " " + string(text), err
-	})
+	h.await(want, func() (string, error) { return h.post(token, message) })
+}
+
+// post sends a message to the server API once, and returns the status and the body of the response.
+func (h *host) post(token, message string) (string, error) {
+	body := fmt.Sprintf(`{"text":%q,"key":%[1]q}`, message)
+	req, _ := http.NewRequestWithContext(h.t.Context(), http.MethodPost, "http://"+h.http+"/v1/rooms/lobby/messages", strings.NewReader(body))
+	req.Header.Set("Authorization", "Bearer "+token)
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer res.Body.Close()
+	text, err := io.ReadAll(res.Body)
+	return res.Status + " " + string(text), err
 }
 
 func read(t *testing.T, path ...string) string {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
@@ -37,11 +38,33 @@ func (i *issuer) replaceFileKeys(found []keys.Key) {
 	}
 	i.fileKeys.Store(&next)
 
-	for _, key := range previous {
-		if !slices.Contains(next, key) {
-			key.removed.Store(true)
+	removed := slices.DeleteFunc(slices.Clone(previous), func(key *FileKey) bool { return slices.Contains(next, key) })
+	for _, key := range removed {
+		key.removed.Store(true)
+	}
+	if len(removed) > 0 {
+		i.lastRemoved.Store(&removed)
+	}
+}
+
+// signedByRemovedKey reports whether one of the keys that were removed last has signed a token.
+func (i *issuer) signedByRemovedKey(t *jwt.Token, name KeyName) bool {
+	removed := i.lastRemoved.Load()
+	if removed == nil {
+		return false
+	}
+	candidates := matching(*removed, name)
+	return signerAmong(candidates[:min(len(candidates), token.MaxTried)], t, true) != nil
+}
+
+// matching returns the keys that may have signed a token.
+func matching(all []*FileKey, name KeyName) (candidates []*FileKey) {
+	for _, candidate := range all {
+		if candidate.key.Matches(name.Algorithm, name.ID) {
+			candidates = append(candidates, candidate)
 		}
 	}
+	return candidates
 }
 
 // signerAmong returns the key that has signed a token, or nil if none of the candidates has. If no other key is

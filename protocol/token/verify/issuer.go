@@ -16,9 +16,10 @@ var errUnknownKey = errors.New("unknown key")
 
 // An issuer has the settings and the keys of one issuer of tokens.
 type issuer struct {
-	cfg      keys.Issuer
-	fileKeys atomic.Pointer[[]*FileKey] // from files
-	remote   *remoteSet                 // nil: no key set URL
+	cfg         keys.Issuer
+	fileKeys    atomic.Pointer[[]*FileKey] // from files
+	lastRemoved atomic.Pointer[[]*FileKey] // by the last reload that removed any; nil: none has
+	remote      *remoteSet                 // nil: no key set URL
 }
 
 func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
@@ -64,12 +65,7 @@ func (i *issuer) reload(log *slog.Logger) {
 
 // keys returns the known keys that may have signed a token, and the version of the fetched ones.
 func (i *issuer) keys(name KeyName) (fromFiles []*FileKey, fetched []jwt.VerificationKey, version uint64, err error) {
-	for _, candidate := range *i.fileKeys.Load() {
-		if candidate.key.Matches(name.Algorithm, name.ID) {
-			fromFiles = append(fromFiles, candidate)
-		}
-	}
-
+	fromFiles = matching(*i.fileKeys.Load(), name)
 	if i.remote != nil {
 		fetched, version = i.remote.match(name)
 		// A large set at the URL must not lock out the tokens of a key file.

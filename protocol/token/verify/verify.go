@@ -118,6 +118,11 @@ func (v *Verifier) VerifyWithKey(ctx context.Context, raw string) (*token.Payloa
 			a = v.parse(raw)
 		}
 	}
+
+	// A client that was offline during a rotation should fetch a new token, and not give up.
+	if a.needsOtherKey() && a.issuer.signedByRemovedKey(a.parsed, a.key) {
+		return nil, nil, Refuse(Expired, "the token's key is no longer accepted; get a new token")
+	}
 	if a.err != nil {
 		return nil, nil, classify(a.err, a.parsed, raw)
 	}

@@ -1,0 +1,174 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/serve/enroll"
+	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
+)
+
+// checkEdgesEvery is the time between two looks at the keys that the edges report.
+const checkEdgesEvery = 500 * time.Millisecond
+
+type rotateOptions struct {
+	operator.Options `yaml:",inline"`
+
+	Finish bool `yaml:"finish" help:"remove all keys but the new one"`
+}
+
+// A rotation is one run of "barrage serve rotate-key". The server on this machine changes the files, and the other
+// machines copy them.
+type rotation struct {
+	operator.Call
+
+	keysDir     string
+	server      string
+	pin         []byte
+	credentials *pki.Credentials
+}
+
+type rotationView struct {
+	KeyFile  string   `json:"key_file"`
+	Accepted []string `json:"accepted"`
+	Removed  []string `json:"removed,omitempty"`
+	Absent   []string `json:"absent,omitempty"` // machines that do not serve
+}
+
+func rotateKey(ctx context.Context, c operator.Call, o *rotateOptions) error {
+	r := rotation{Call: c, keysDir: filepath.Join(o.TLS, "..", keysDir)}
+	r.server, _, _ = strings.Cut(o.Server, ",") // this machine is the first
+
+	ca, err := os.ReadFile(filepath.Join(r.keysDir, pki.FileCA))
+	if err != nil {
+		return notOnCoreMachine(err)
+	}
+	r.pin = enroll.Pin(ca)
+	if r.credentials, err = pki.Load(o.TLS, nil); err != nil {
+		return err
+	}
+
+	if o.Finish {
+		return r.finish(ctx)
+	}
+	return r.begin(ctx)
+}
+
+// begin makes all edges accept a new key, and only then makes it the one that signs.
+func (r rotation) begin(ctx context.Context) error {
+	// Machines that cannot report their keys cannot copy them either.
+	status, err := r.await(ctx, "do not report their keys; upgrade them, or check barrage status", func(guard.Edge) bool { return false })
+	if err != nil {
+		return err
+	}
+
+	before, err := r.step(ctx, "")
+	if err != nil {
+		return err
+	}
+	usesOurKeys := func(edge guard.Edge) bool { return acceptsAny(edge, before.Accepted...) }
+	if !slices.ContainsFunc(guard.Edges(status), usesOurKeys) {
+		return fmt.Errorf("no edge uses %s; if you have set auth, rotate your own keys instead", filepath.Join(r.keysDir, tokensPublic))
+	}
+
+	view, err := r.step(ctx, tokenkey.Add)
+	if err != nil {
+		return err
+	}
+	newKey := view.Accepted[len(view.Accepted)-1]
+	status, err = r.await(ctx, "do not accept the new key yet; "+copyByHand, func(edge guard.Edge) bool { return usesOurKeys(edge) && !acceptsAny(edge, newKey) })
+	if err != nil {
+		return err
+	}
+
+	if view, err = r.step(ctx, tokenkey.Switch); err != nil {
+		return err
+	}
+	view.Absent = r.warnOfAbsent(status)
+	return r.Printf(view, "the edges accept both the old key and the new key %s\nnext: give %s to your back end, and then run barrage serve rotate-key --finish", newKey, view.KeyFile)
+}
+
+// finish removes the old keys. It does not wait for the edges first, because a key may have leaked.
+func (r rotation) finish(ctx context.Context) error {
+	view, err := r.step(ctx, tokenkey.Remove)
+	if err != nil {
+		return err
+	}
+	status, err := r.await(ctx, "may still accept the old key; "+copyByHand, func(edge guard.Edge) bool { return acceptsAny(edge, view.Removed...) })
+	if err != nil {
+		return err
+	}
+
+	view.Absent = r.warnOfAbsent(status)
+	return r.Printf(view, "the edges no longer accept %s\nnext: replace your copy of %s, because a restore with the old copy would accept it again", strings.Join(view.Removed, ", "), r.keysDir)
+}
+
+const copyByHand = "check their logs, or copy " + tokensPublic + " to those that barrage serve does not run, and send them SIGHUP"
+
+// step lets the server take a step, if one is given, and returns its keys.
+func (r rotation) step(ctx context.Context, step tokenkey.Step) (rotationView, error) {
+	keys, err := enroll.TokenKeys(ctx, r.server, r.pin, r.credentials, step)
+	if err != nil {
+		return rotationView{}, fmt.Errorf("the server at %s: %w", r.server, err)
+	}
+	accepted, err := keys.Fingerprints()
+	return rotationView{KeyFile: filepath.Join(r.keysDir, tokensKey), Accepted: accepted, Removed: keys.Removed}, err
+}
+
+// await waits until all attached edges report their keys, and none is behind. complaint describes those that are.
+func (r rotation) await(ctx context.Context, complaint string, isBehind func(guard.Edge) bool) (*rpc.ClusterStatusResponse, error) {
+	var waitingFor error
+	for {
+		status, err := r.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
+		if err != nil && waitingFor == nil {
+			return nil, err
+		}
+
+		if err == nil {
+			edges := guard.Edges(status)
+			behind := slices.DeleteFunc(slices.Clone(edges), func(edge guard.Edge) bool { return edge.Set != nil && !isBehind(edge) })
+			switch {
+			case len(edges) == 0:
+				waitingFor = errors.New("no edge is attached to core; check barrage status")
+			case len(behind) > 0:
+				waitingFor = fmt.Errorf("the edges %s %s", guard.Names(behind), complaint)
+			default:
+				return status, nil
+			}
+		}
+
+		select {
+		case <-time.After(checkEdgesEvery):
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%w; then repeat this command", waitingFor)
+		}
+	}
+}
+
+// warnOfAbsent returns the names of the machines that do not serve.
+func (r rotation) warnOfAbsent(status *rpc.ClusterStatusResponse) (names []string) {
+	for _, m := range machinesOf(status.GetState()) {
+		if !m.Serving {
+			names = append(names, m.Name)
+			r.Warnf("%s is not serving; it gets the keys when it reaches a core machine", operator.Printable(m.Name))
+		}
+	}
+	return names
+}
+
+func acceptsAny(edge guard.Edge, fingerprints ...string) bool {
+	return slices.ContainsFunc(edge.Set[guard.TokenKeys], func(value string) bool {
+		fingerprint, _, _ := strings.Cut(value, "@") // the key's id follows
+		return slices.Contains(fingerprints, fingerprint)
+	})
+}

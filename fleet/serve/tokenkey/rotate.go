@@ -1,0 +1,118 @@
+package tokenkey
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/token/keys"
+)
+
+// A Step is one of the three changes of a rotation. Each must have reached all edges before the next one is safe.
+type Step string
+
+// The steps, in their order.
+const (
+	Add    Step = "add"    // accept a new key too
+	Switch Step = "switch" // sign with it
+	Remove Step = "remove" // accept no other key
+)
+
+// Apply takes a step on a core machine. An interrupted rotation can begin again with Add.
+func (s *Store) Apply(step Step, now time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	present, err := s.read()
+	if err != nil {
+		return err
+	}
+	accepted, err := present.Fingerprints()
+	if err != nil {
+		return err
+	}
+
+	// With the time in the version, two machines that take a step at once do not give different keys the same version.
+	// Each step writes the version first, so that no change stays on this machine alone after a crash.
+	rotation := Rotation{Version: max(present.Version+1, now.UnixMilli())}
+	switch step {
+	case Add:
+		return s.add(present, accepted, rotation)
+	case Switch:
+		return s.switchToNext(accepted, rotation)
+	case Remove:
+		return s.removeOthers(present, accepted, rotation)
+	}
+	return fmt.Errorf("unknown step %.40q; upgrade this machine", step)
+}
+
+func (s *Store) add(present Keys, accepted []string, rotation Rotation) error {
+	if isNewest(s.next, accepted) {
+		return nil
+	}
+	if len(accepted) >= token.MaxTried {
+		return fmt.Errorf("%s has too many keys; delete those that are not used", s.path(PublicFile))
+	}
+
+	private, public, err := token.NewKey(token.EdDSA)
+	if err != nil {
+		return err
+	}
+	if err := s.writeRotation(rotation); err != nil {
+		return err
+	}
+
+	s.next = private
+	return s.writePublic(slices.Concat(present.Public, []byte("\n"), public))
+}
+
+func (s *Store) switchToNext(accepted []string, rotation Rotation) error {
+	if !isNewest(s.next, accepted) {
+		return errors.New("the server has restarted, or another rotation has begun; repeat this command")
+	}
+	if err := s.writeRotation(rotation); err != nil {
+		return err
+	}
+	if err := durable.Write(s.path(PrivateFile), 0o600, s.next); err != nil {
+		return err
+	}
+
+	s.next = nil
+	return nil
+}
+
+func (s *Store) removeOthers(present Keys, accepted []string, rotation Rotation) error {
+	switch {
+	case len(accepted) == 1 && len(present.Removed) > 0:
+		return nil // this step is repeated
+	case len(accepted) == 1 || !isNewest(present.Private, accepted):
+		return errors.New("there is no new key yet; run barrage serve rotate-key without --finish first")
+	}
+
+	private, err := bundle.ParsePrivateKey(present.Private)
+	if err != nil {
+		return err
+	}
+	public, err := bundle.MarshalPublicKey(private.Public().(ed25519.PublicKey))
+	if err != nil {
+		return err
+	}
+
+	newest := accepted[len(accepted)-1]
+	rotation.Removed = slices.DeleteFunc(accepted, func(fingerprint string) bool { return fingerprint == newest })
+	if err := s.writeRotation(rotation); err != nil {
+		return err
+	}
+	return s.writePublic(public)
+}
+
+// isNewest reports whether a private key belongs to the last of the accepted keys.
+func isNewest(private []byte, accepted []string) bool {
+	key, err := bundle.ParsePrivateKey(private)
+	return err == nil && keys.Key{Material: key.Public()}.Fingerprint() == accepted[len(accepted)-1]
+}

@@ -1,0 +1,134 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/serve/enroll"
+	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
+	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+// accepts reports whether the machine accepts a token now.
+func (h *host) accepts(token string) bool {
+	h.t.Helper()
+	status, err := h.post(token, "hello")
+	succeed(h.t, err)
+	return !strings.HasPrefix(status, unauthorized)
+}
+
+func wantAccepted(t *testing.T, what, token string, want bool, hosts ...*host) {
+	t.Helper()
+	for _, h := range hosts {
+		if got := h.accepts(token); got != want {
+			t.Errorf("%s on %s: got accepted %t, want %t", what, h.Name, got, want)
+		}
+	}
+}
+
+func TestRotateKey(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	a := newHost(t, "a").start()
+	b := newHost(t, "b").start("--join", a.run("serve", "invite"))
+	off := newHost(t, "off").start("--join", a.run("serve", "invite"))
+	edge := newHost(t, "edge", "--limits-expiry-grace", "1s").start("--join", a.run("serve", "invite", "--role", "edge"))
+	a.prints("any one core node", "status")
+	oldToken, backup := a.userToken(), a.backup()
+	off.Stop(rig.Timeout)
+
+	// A viewer gets its tokens from the site's back end.
+	var siteToken atomic.Pointer[string]
+	siteToken.Store(&oldToken)
+	viewer, err := client.Dial(t.Context(), client.Config{Endpoints: []string{"ws://" + edge.http}, Token: func(context.Context) (string, error) {
+		return *siteToken.Load(), nil
+	}})
+	succeed(t, err)
+	defer viewer.Close()
+	firstSession := viewer.Session().Session
+
+	if _, err := a.try("serve", "rotate-key", "--finish"); err == nil || !strings.Contains(err.Error(), "no new key yet") {
+		t.Errorf("--finish before a rotation: got %v, want a refusal", err)
+	}
+
+	a.run("serve", "rotate-key")
+	newToken := a.userToken()
+	wantAccepted(t, "the old key during the rotation", oldToken, true, a, b, edge)
+	wantAccepted(t, "the new key during the rotation", newToken, true, a, b, edge)
+	if got := viewer.Session().Session; got != firstSession {
+		t.Error("the viewer was disconnected while its key was accepted")
+	}
+
+	// Any core machine can finish.
+	siteToken.Store(&newToken)
+	if out := b.run("serve", "rotate-key", "--finish", "-o", "json"); !strings.Contains(out, `"off"`) {
+		t.Errorf("the machine that is off is not named:\n%s", out)
+	}
+	wantAccepted(t, "the old key", oldToken, false, a, b, edge)
+	wantAccepted(t, "the new key", b.userToken(), true, a, b, edge)
+
+	edge.await("true", func() (string, error) {
+		_, err := viewer.Ping(t.Context())
+		return fmt.Sprint(viewer.Session().Session != firstSession), err
+	})
+
+	off.start()
+	wantAccepted(t, "the old key after a start", oldToken, false, off)
+	wantAccepted(t, "the key of the machine that was off", off.userToken(), true, a, off)
+	wantNoSecrets(t, a, edge.dir, a.LogFile, edge.LogFile)
+
+	for _, h := range []*host{a, b, edge} {
+		h.Kill()
+	}
+	off.loseData().start("--restore", backup)
+	wantAccepted(t, "the old key after a restore", oldToken, false, off)
+	wantAccepted(t, "the new key after a restore", newToken, true, off)
+}
+
+func TestOnlyCoreMachinesGetThePrivateKey(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	a, other := newHost(t, "a").start(), newHost(t, "a").start()
+	ca, err := pki.LoadCA(filepath.Join(a.dir, "keys"))
+	succeed(t, err)
+	removed, err := ca.Issue(pki.Core, "removed", nil, rig.Timeout)
+	succeed(t, err)
+	removedDir := t.TempDir()
+	succeed(t, removed.Write(removedDir))
+
+	for _, tc := range []struct {
+		certificate string
+		step        tokenkey.Step
+		want        string
+	}{
+		{filepath.Join(a.dir, "certs", "core"), "", "private"},
+		{filepath.Join(a.dir, "certs", "edge"), "", "public"},
+		{filepath.Join(a.dir, "operator"), "", "public"},
+		{filepath.Join(a.dir, "certs", "edge"), tokenkey.Add, "refused"},
+		{filepath.Join(other.dir, "certs", "core"), "", "refused"},
+		{filepath.Join(other.dir, "operator"), tokenkey.Add, "refused"},
+		{removedDir, "", "refused"},
+	} {
+		caller, err := pki.Load(tc.certificate, nil)
+		succeed(t, err)
+
+		keys, err := enroll.TokenKeys(t.Context(), a.core, enroll.Pin(ca.CertPEM()), caller, tc.step)
+
+		got := "public"
+		if err != nil {
+			got = "refused"
+		} else if len(keys.Private) > 0 {
+			got = "private"
+		}
+		if got != tc.want {
+			t.Errorf("%s, step %q: got %s (%v), want %s", tc.certificate, tc.step, got, err, tc.want)
+		}
+	}
+}
