@@ -45,7 +45,7 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 
 	var logged time.Time
 	for backoff := minProbeBackoff; ; backoff = min(2*backoff, maxProbeBackoff) {
-		member, err := decide(cfg, members.Search(ctx, seeds, opts.Credentials, opts.Dial))
+		member, err := decide(cfg, members.Search(ctx, seeds, opts.Credentials, cfg.Dial.Dial(opts.Dial)))
 		if ctx.Err() != nil {
 			return nil, nil, fmt.Errorf("stopped before a cluster was found at %s", strings.Join(cfg.Join, ", "))
 		}

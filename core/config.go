@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 )
 
 // Config is the configuration of a core node.
@@ -21,6 +22,8 @@ type Config struct {
 	Advertise string   `yaml:"advertise" help:"host:port at which the other nodes reach this node; empty: the listen address"`
 	Join      []string `yaml:"join" help:"addresses of core nodes of the cluster; not needed once this node is a member"`
 	Bootstrap bool     `yaml:"bootstrap" help:"create a new cluster if this node has no data and every node in join says that it has none either"`
+
+	Dial addressbook.Overrides `yaml:"dial" value:"HOST:PORT=HOST:PORT,..." help:"where this node dials other nodes, by their advertised addresses, if those do not work from here"`
 
 	BootstrapNode string `yaml:"bootstrap_node" help:"bootstrap only on the node with this name, so that all nodes can share one configuration"`
 
@@ -112,6 +115,9 @@ func (c Config) Validate() error {
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			reject("join %q: use host:port", address)
 		}
+	}
+	if err := c.Dial.Validate(); err != nil {
+		reject("dial %w", err)
 	}
 	if c.Advertise != "" {
 		if host, _, err := net.SplitHostPort(c.Advertise); err != nil || host == "" {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/peer/socket"
@@ -223,8 +225,9 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		Self: self, Cluster: clusterOf(c.member), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock, Extension: opts.Extension,
 		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return levelHoldReason(cfg.LevelHold) },
 		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
-		Monitor:      monitor,
-		Replaced:     func(err error) { c.fail(&Mismatch{err}) },
+		Overrides:    cfg.Dial, AddressFile: filepath.Join(cfg.Data, addressbook.FileName),
+		Monitor:  monitor,
+		Replaced: func(err error) { c.fail(&Mismatch{err}) },
 	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err
@@ -383,6 +386,9 @@ func (c *Core) seeds() []string {
 
 // State returns the newest control state that this node has, and a channel that is closed when there is a newer one.
 func (c *Core) State() (*rpc.ControlState, <-chan struct{}) { return c.server.State() }
+
+// Addresses returns what this node knows about the addresses of the others, for the other parts of its process.
+func (c *Core) Addresses() *addressbook.Book { return c.server.Addresses() }
 
 // controlTime returns the time of the control shard.
 func (c *Core) controlTime() int64 {

@@ -54,6 +54,8 @@ type Options struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Page responds to HTTP requests other than those for WebSocket, tracks and the SDK; nil: 404.
 	Page http.Handler
+	// Routes are further handlers on the clients' HTTP ports, by pattern.
+	Routes map[string]http.Handler
 	// CheckHost is called with the Host header of every request on the clients' HTTP ports. If it returns an error, the
 	// request is refused with that text. nil: all hosts are served.
 	CheckHost func(host string) error
@@ -433,6 +435,14 @@ func (e *Edge) Endpoints() []string {
 
 // Cluster returns the id of the cluster that the edge follows, or "" before it has reached one. A restore changes it.
 func (e *Edge) Cluster() string { return e.core.State().GetCluster() }
+
+// State returns the cluster's newest state, or nil before the edge has reached core. e may be nil.
+func (e *Edge) State() *rpc.ControlState {
+	if e == nil {
+		return nil
+	}
+	return e.core.State()
+}
 
 // Users returns the number of connected clients, without canaries.
 func (e *Edge) Users() int { return e.meter.Users() }

@@ -287,6 +287,9 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	for _, path := range []string{"/v1/openapi.json", "/v1/rooms", "/v1/rooms/{room}/messages", "/v1/rooms/{room}/members"} {
 		mux.HandleFunc(path, noAPIHere)
 	}
+	for pattern, handler := range opts.Routes {
+		mux.Handle(pattern, handler)
+	}
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
 	} else {

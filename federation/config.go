@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/federation/signin"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 )
@@ -41,6 +42,8 @@ type Config struct {
 
 	// CoreAliases replaces advertised addresses of core nodes, for a process that embeds one.
 	CoreAliases map[string]string
+	// CoreDial opens connections to core nodes, for such a process; nil means TCP.
+	CoreDial dialer.Dial
 }
 
 // Default returns the configuration that applies without flags, environment and file.

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/admin"
@@ -128,7 +129,11 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 		clientAddress = proxy.LastHop
 	}
 
-	if s.nodes, err = cluster.Dial(cfg.Core, secure); err != nil {
+	var dialOptions []grpc.DialOption
+	if cfg.CoreDial != nil {
+		dialOptions = append(dialOptions, grpc.WithContextDialer(cfg.CoreDial))
+	}
+	if s.nodes, err = cluster.Dial(cfg.Core, secure, dialOptions...); err != nil {
 		return nil, fmt.Errorf("core: %w", err)
 	}
 	defer func() {

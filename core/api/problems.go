@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/core/health"
@@ -25,7 +26,7 @@ func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.Kno
 	now := time.Now()
 	return &rpc.KnownProblems{
 		Own:            s.cfg.Monitor.Problems(append(own, warnings...)...),
-		Reports:        append(s.slowPeers(), s.activity.problems.Fresh(now)...),
+		Reports:        slices.Concat(s.slowPeers(), s.brokenAddresses(), s.activity.problems.Fresh(now)),
 		ReportingEdges: s.activity.edges.Reporting(now),
 		Experiences:    s.activity.edges.Experiences(now),
 	}

@@ -39,6 +39,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/cluster/share"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -52,6 +53,10 @@ type Config struct {
 	Extension   *port.Extension // may be nil
 	// Dial opens connections to other nodes; nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Overrides has the addresses to dial instead of advertised ones.
+	Overrides addressbook.Overrides
+	// AddressFile keeps the last working addresses of the other nodes; empty: they are not saved.
+	AddressFile string
 	// Clock is the one that the replicas use.
 	Clock replica.Clock
 	// LevelAfter is how long every node must have understood a new level before the cluster uses it.
@@ -130,7 +135,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 
 	s.port = port.New(s.ctx, port.Config{
 		Cluster: cfg.Cluster, Credentials: cfg.Credentials, Dial: cfg.Dial, Replaced: cfg.Replaced, Unary: s.unary, Stream: s.stream,
-		Extension: cfg.Extension,
+		Extension: cfg.Extension, Addresses: addressbook.Config{File: cfg.AddressFile, Overrides: cfg.Overrides, Started: s.peerStarted},
 	}, s.shards, log, reg)
 	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
 	s.peers = peers.NewPool(s.shards, cfg.Credentials, s.port.Dial, log, ownCluster...)
@@ -152,7 +157,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.callAll, OtherCluster: s.port.OtherCluster,
 		IsSuccessor: s.port.IsSuccessor, DialRaft: s.port.DialRaft, CatchUp: s.catchUpWithControl,
 		Dial: func(address string) (*grpc.ClientConn, error) {
-			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
+			return peers.Dial(address, cfg.Credentials, cfg.Overrides.Dial(cfg.Dial), ownCluster...)
 		},
 	}, s.shards, s.peers, s.control, log)
 
@@ -189,6 +194,7 @@ func (s *Server) Start(node *replica.Node) {
 	empty := s.shards.Control().LastIndex() == 0
 	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
+	s.wg.Go(func() { s.Addresses().Run(s.ctx, s.cfg.Dial) })
 	s.wg.Go(func() { s.directory.Run(s.ctx) })
 	s.wg.Go(func() { s.members.WatchForSuccessor(s.ctx) })
 	s.wg.Go(func() { s.followDirectory(s.ctx) })

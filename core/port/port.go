@@ -19,6 +19,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/alive"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -47,6 +48,8 @@ type Config struct {
 	Credentials *pki.Credentials
 	Dial        dialer.Dial
 	Extension   *Extension // may be nil
+	// Addresses configures the address book. New adds the peers, the credentials and the log.
+	Addresses addressbook.Config
 	// Replaced is called when a member's address is served by a cluster that was renewed from this one.
 	Replaced func(error)
 	// Unary and Stream intercept every gRPC call.
@@ -57,13 +60,13 @@ type Config struct {
 // A Port is the gRPC server of a node, and both ends of its Raft connections.
 type Port struct {
 	// Set by New, never changed.
-	ctx     context.Context //nolint:containedctx // the lifetime of the node
-	cfg     Config
-	shards  *shards.Set
-	dialer  *fallbackDialer
-	grpc    *grpc.Server
-	log     *slog.Logger
-	metrics *metrics
+	ctx       context.Context //nolint:containedctx // the lifetime of the node
+	cfg       Config
+	shards    *shards.Set
+	addresses *addressbook.Book
+	grpc      *grpc.Server
+	log       *slog.Logger
+	metrics   *metrics
 
 	wg       sync.WaitGroup
 	warnings warnings
@@ -76,7 +79,12 @@ type Port struct {
 // New returns a port that does not serve yet. Handshakes end with ctx.
 func New(ctx context.Context, cfg Config, set *shards.Set, log *slog.Logger, reg prometheus.Registerer) *Port {
 	p := &Port{ctx: ctx, cfg: cfg, shards: set, log: log, metrics: newMetrics(reg)}
-	p.dialer = &fallbackDialer{dial: cfg.Dial, state: set.State, seen: map[string]string{}}
+
+	cfg.Addresses.Peers = p.peers
+	cfg.Addresses.Credentials = func() *pki.Credentials { return cfg.Credentials }
+	cfg.Addresses.Log = log
+	p.addresses = addressbook.Open(cfg.Addresses)
+
 	p.grpc = grpc.NewServer(
 		grpc.Creds(alive.Credentials(verifiedCreds{}, call.Silence)),
 		grpc.UnaryInterceptor(cfg.Unary),
@@ -101,7 +109,7 @@ func (p *Port) RegisterService(desc *grpc.ServiceDesc, impl any) { p.grpc.Regist
 // Serve accepts connections until Close. It passes those for Raft to raft, which then owns them.
 func (p *Port) Serve(ln net.Listener, raft func(net.Conn)) error {
 	l := newListener(p.ctx, ln, p.cfg.Credentials.ServerConfig(append(raftProtocols(p.cfg.Cluster.ID), call.ALPN)...), p.log)
-	l.learn = p.dialer.learn
+	l.learn = p.addresses.NoteSource
 	l.extension = p.cfg.Extension
 	l.removed = func(name string) bool { return rpc.MachineRemoved(p.shards.State(), name) }
 	if l.extension != nil {
@@ -152,10 +160,10 @@ func (p *Port) Close() {
 	p.wg.Wait()
 }
 
-// Dial opens a TCP connection to another node. If its name does not lead there, Dial tries the IP address from which
-// the node last connected.
+// Dial opens a TCP connection to another node. If its advertised address does not lead there, Dial tries those at
+// which the node was before.
 func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return p.dialer.Dial(ctx, address)
+	return p.addresses.Dial(p.cfg.Dial)(ctx, address)
 }
 
 // DialRaft opens a Raft connection to a peer, for replica.Config.
@@ -182,7 +190,7 @@ func (p *Port) IsSuccessor(ctx context.Context, address string) bool {
 func (p *Port) dialRaft(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
 	defer cancel()
-	raw, err := p.dialer.Dial(ctx, address)
+	raw, err := p.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}

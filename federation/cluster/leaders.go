@@ -21,6 +21,7 @@ const maxStreams = 1024
 type Leaders struct {
 	// Set by NewLeaders, never changed.
 	secure    *pki.Credentials
+	options   []grpc.DialOption
 	latest    func() Status
 	pin       *clusterid.Pin
 	addressOf func(*rpc.Node) string
@@ -37,7 +38,7 @@ type leaderConn struct {
 
 // NewLeaders makes a Leaders that finds nodes in the latest status of a watcher.
 func NewLeaders(w *Watcher, secure *pki.Credentials) *Leaders {
-	return &Leaders{secure: secure, latest: w.Latest, pin: &w.nodes.pin, addressOf: w.nodes.address, conns: map[string][]*leaderConn{}}
+	return &Leaders{secure: secure, options: w.nodes.options, latest: w.Latest, pin: &w.nodes.pin, addressOf: w.nodes.address, conns: map[string][]*leaderConn{}}
 }
 
 // Follow opens a stream of events at a shard's leader. The caller must call done when
@@ -100,7 +101,7 @@ func (l *Leaders) acquire(address string) (*leaderConn, error) {
 			return c, nil
 		}
 	}
-	conn, err := connect(address, l.secure, l.pin)
+	conn, err := connect(address, l.secure, l.pin, l.options)
 	if err != nil {
 		return nil, err
 	}

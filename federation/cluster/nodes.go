@@ -47,6 +47,7 @@ type Nodes struct {
 	Aliases map[string]string
 
 	secure     *pki.Credentials
+	options    []grpc.DialOption
 	configured int // the number of nodes from the configuration; they come first in conns
 	conns      atomic.Pointer[[]*grpc.ClientConn]
 	current    atomic.Int32  // the index in conns of the node to try first
@@ -54,12 +55,12 @@ type Nodes struct {
 }
 
 // Dial prepares the connections. They are opened when they are needed.
-func Dial(addresses []string, secure *pki.Credentials) (*Nodes, error) {
-	n := &Nodes{secure: secure, configured: len(addresses)}
+func Dial(addresses []string, secure *pki.Credentials, options ...grpc.DialOption) (*Nodes, error) {
+	n := &Nodes{secure: secure, options: options, configured: len(addresses)}
 	var conns []*grpc.ClientConn
 	n.conns.Store(&conns) // before the loop, so that Close finds the earlier connections if one fails
 	for _, a := range addresses {
-		conn, err := connect(a, secure, &n.pin)
+		conn, err := connect(a, secure, &n.pin, options)
 		if err != nil {
 			return nil, errors.Join(err, n.Close())
 		}
@@ -80,7 +81,7 @@ func (n *Nodes) follow(members []*rpc.Node) {
 		}
 		if i := slices.IndexFunc(old, same); i >= 0 {
 			conns = append(conns, old[i])
-		} else if conn, err := connect(n.address(m), n.secure, &n.pin); err == nil {
+		} else if conn, err := connect(n.address(m), n.secure, &n.pin, n.options); err == nil {
 			conns = append(conns, conn)
 		}
 	}
@@ -96,8 +97,8 @@ func (n *Nodes) follow(members []*rpc.Node) {
 const scheme = "passthrough:///"
 
 // connect prepares a connection to one node.
-func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc.ClientConn, error) {
-	return grpc.NewClient(scheme+address,
+func connect(address string, secure *pki.Credentials, pin *clusterid.Pin, options []grpc.DialOption) (*grpc.ClientConn, error) {
+	return grpc.NewClient(scheme+address, append(slices.Clip(options),
 		grpc.WithTransportCredentials(alive.Credentials(credentials.NewTLS(secure.ClientConfig(pki.Core, "h2")), keepaliveLimits)),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithNoProxy(),
@@ -111,7 +112,7 @@ func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc
 		// (TCP_USER_TIMEOUT). That is sooner than package alive would notice the silence.
 		// Time is just below alive.Never, because with that exact value gRPC would not set the socket option.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: alive.Never - 1, Timeout: keepaliveLimits.Wait}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)))...)
 }
 
 // Close ends all connections.

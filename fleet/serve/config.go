@@ -26,6 +26,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -90,11 +91,12 @@ type Shared struct {
 
 // CoreConfig has a core node's membership settings, and those whose names would collide with an edge's.
 type CoreConfig struct {
-	Listen     string        `yaml:"listen" value:"HOST:PORT" help:"address for other machines and for commands"`
-	Advertise  string        `yaml:"advertise" value:"HOST:PORT" help:"address at which other machines reach this one; empty: core.listen, with the domain if that has no host"`
-	Learner    bool          `yaml:"learner" help:"replicate without a vote"`
-	Heartbeat  time.Duration `yaml:"heartbeat" help:"a leader is replaced after about this long without contact"`
-	LevelAfter time.Duration `yaml:"level_after" help:"how long all machines must have run a new version before it writes new formats; until then you can roll back"`
+	Listen     string                `yaml:"listen" value:"HOST:PORT" help:"address for other machines and for commands"`
+	Advertise  string                `yaml:"advertise" value:"HOST:PORT" help:"address at which other machines reach this one; empty: core.listen, with the domain if that has no host"`
+	Dial       addressbook.Overrides `yaml:"dial" value:"HOST:PORT=HOST:PORT,..." help:"where this machine dials core machines, by their advertised addresses, if those do not work from here"`
+	Learner    bool                  `yaml:"learner" help:"replicate without a vote"`
+	Heartbeat  time.Duration         `yaml:"heartbeat" help:"a leader is replaced after about this long without contact"`
+	LevelAfter time.Duration         `yaml:"level_after" help:"how long all machines must have run a new version before it writes new formats; until then you can roll back"`
 }
 
 // ConsoleConfig has the listener of the console and the admin API.

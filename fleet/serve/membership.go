@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -29,6 +30,7 @@ type membership struct {
 	parts
 	life      time.Duration // lifetime of its certificates; an edge derives it from the one that core offers
 	tokenKeys *tokenkey.Store
+	addresses *addressbook.Book // only on an edge machine
 }
 
 // prepare creates or fetches what the parts need to start.
@@ -67,7 +69,7 @@ func (ms *membership) join(ctx context.Context) error {
 			return err
 		}
 	}
-	grant, err := enroll.Client{Name: ms.m.Name, Key: key}.Join(ctx, ms.cfg.Join, guards)
+	grant, err := enroll.Client{Name: ms.m.Name, Key: key, Overrides: ms.cfg.Core.Dial}.Join(ctx, ms.cfg.Join, guards)
 	if err != nil {
 		return err
 	}
@@ -158,7 +160,7 @@ func (ms *membership) renewEdge(ctx context.Context) error {
 		return err
 	}
 
-	grant, err := enroll.Client{Name: ms.m.Name, Key: key}.Renew(ctx, ms.m.Peers, enroll.Pin(ca))
+	grant, err := enroll.Client{Name: ms.m.Name, Key: key}.Renew(ctx, ms.addresses.Expand(ms.m.Peers), enroll.Pin(ca))
 	if err != nil {
 		return err
 	}

@@ -34,6 +34,7 @@ func (p parts) core() core.Config {
 	node.Listen = settings.Listen
 	node.Advertise = p.advertisedCore()
 	node.Join = p.m.Peers
+	node.Dial = settings.Dial
 	node.Bootstrap = p.m.Stage == stageFounding
 
 	node.Learner = settings.Learner

@@ -7,6 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -23,6 +25,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -47,6 +51,11 @@ type server struct {
 	core    atomic.Pointer[core.Core] // core and console are nil on an edge machine
 	console *federation.Service
 	edge    *edgenode.Edge
+
+	addresses *addressbook.Book // where the core machines are
+	// An edge machine's address book needs these, but is opened before they exist.
+	runningEdge     atomic.Pointer[edgenode.Edge]
+	edgeCredentials atomic.Pointer[pki.Credentials]
 
 	importer        importer // for a start with stageImporting
 	renewal, backup lastError
@@ -140,8 +149,12 @@ func (s *server) start(ctx context.Context) (err error) {
 		}
 	}
 
+	if s.m.Role == pki.Edge {
+		s.addresses = s.openAddresses()
+	}
+
 	s.tokenKeys = newKeyFollower(s.m, s.log)
-	member := &membership{s.parts, s.cfg.CertificateLife, s.tokenKeys.Store}
+	member := &membership{s.parts, s.cfg.CertificateLife, s.tokenKeys.Store, s.addresses}
 	if err := member.prepare(ctx); err != nil {
 		return err
 	}
@@ -154,10 +167,11 @@ func (s *server) start(ctx context.Context) (err error) {
 		if err := member.finish(); err != nil {
 			return err
 		}
-		s.console, err = s.stack.StartConsole(ctx, s.parts.console(), s.status, s.log.With("part", "console"))
-		if err != nil {
+		if err := s.startConsole(ctx); err != nil {
 			return err
 		}
+	} else if err := s.watchAddresses(); err != nil {
+		return err
 	}
 
 	s.background(func(ctx context.Context) { member.run(ctx, s.core.Load(), &s.renewal, s.log) })
@@ -203,6 +217,7 @@ func (s *server) startCore(ctx context.Context) error {
 		return err
 	}
 	s.core.Store(node)
+	s.addresses = node.Addresses()
 	if s.m.Stage == stageDone {
 		return nil
 	}
@@ -212,6 +227,17 @@ func (s *server) startCore(ctx context.Context) error {
 		return err
 	}
 	return s.importer.adapt(ctx, conn, s.state())
+}
+
+func (s *server) startConsole(ctx context.Context) (err error) {
+	cfg := s.parts.console()
+	// gRPC can set its TCP timeout only on a plain connection.
+	cfg.CoreDial = s.addresses.Dial(func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	})
+
+	s.console, err = s.stack.StartConsole(ctx, cfg, s.status, s.log.With("part", "console"))
+	return err
 }
 
 // state returns the cluster's state, or nil without a running core node.
@@ -230,7 +256,10 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 	cfg := s.parts.edge(acmeFile)
 	opts := edgenode.Options{
 		Log: s.log.With("part", "edge"), Registry: partRegistry(s.status, "edge"), Problems: s.problems, OwnsProcess: true,
-		UsersBefore: s.m.usersBefore(), BackEnds: s.m.backEnds(),
+		UsersBefore: s.m.usersBefore(), BackEnds: s.m.backEnds(), Dial: s.addresses.Dial(dialer.TCP),
+	}
+	if s.acme != nil {
+		opts.Routes = map[string]http.Handler{"GET " + acme.ChallengePath: s.acme.Challenges()}
 	}
 	if node := s.core.Load(); node != nil {
 		opts.ForeignMemory = node.ExcessMemory
@@ -242,6 +271,7 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 		return err
 	}
 	s.background(func(ctx context.Context) { s.tokenKeys.run(ctx, s.edge.Reload) })
+	s.runningEdge.Store(s.edge)
 	s.background(func(ctx context.Context) { s.m.saveBackEnds(ctx, s.edge.BackEnds, s.log) })
 
 	if cfg.Listen.Cert != "" {
@@ -260,6 +290,7 @@ func (s *server) problems() map[string]error {
 		certificates = errors.Join(s.acme.Problem(), certificates)
 	}
 	all := map[string]error{string(problem.CertificateExpires): certificates, string(problem.BackupTooOld): s.backup.get()}
+	all[string(problem.AddressUnreachable)] = s.addressProblem()
 	maps.DeleteFunc(all, func(_ string, err error) bool { return err == nil })
 	return all
 }

@@ -22,7 +22,7 @@ func (m *Manager) explain(err error) string {
 		case "connection":
 			return fmt.Sprintf("port 80 is blocked, or the domain points elsewhere; check its A and AAAA records, and let port 80 through to acme.listen (%s)", m.cfg.Listen)
 		case "unauthorized", "incorrectResponse", "tls":
-			return "the domain probably points elsewhere; point all its A and AAAA records at this machine"
+			return "the domain probably points elsewhere; point all its A and AAAA records at this machine, or let your CDN forward " + ChallengePath
 		case "rateLimited":
 			return fmt.Sprintf("the CA's rate limit is reached; wait, and keep %s across restarts", m.dir)
 		case "caa":

@@ -25,6 +25,9 @@ const (
 	maxHeaderBytes = 32 << 10 // enough for a browser's cookies
 )
 
+// ChallengePath begins the path of a request for a challenge.
+const ChallengePath = "/.well-known/acme-challenge/"
+
 type challenge struct{ token, response string }
 
 // A responder answers the pending challenge, and redirects other requests to HTTPS.
@@ -64,14 +67,18 @@ func listen(ctx context.Context, addr, domain string, log *slog.Logger) (*respon
 	return r, nil
 }
 
+// Challenges returns the handler for ChallengePath on the HTTPS port. A CDN that redirects HTTP to HTTPS sends the CA there.
+func (m *Manager) Challenges() http.Handler { return m.responder }
+
 func (r *responder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	token, ok := strings.CutPrefix(req.URL.Path, "/.well-known/acme-challenge/")
+	token, ok := strings.CutPrefix(req.URL.Path, ChallengePath)
 	if !ok {
 		to := url.URL{Scheme: "https", Host: r.domain, Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
 		http.Redirect(w, req, to.String(), http.StatusPermanentRedirect)
 		return
 	}
 
+	w.Header().Set("Cache-Control", "no-store") // a CDN must not keep a 404
 	c := r.pending.Load()
 	if c == nil || c.token != token {
 		http.NotFound(w, req)

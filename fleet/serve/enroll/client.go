@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -33,6 +34,8 @@ var errOtherCA = errors.New("it belongs to another cluster")
 type Client struct {
 	Name string
 	Key  ed25519.PrivateKey
+
+	Overrides addressbook.Overrides // of the addresses in a token
 }
 
 // Join uses a token. The same client may repeat it until the token expires. guards describes the machine's edge;
@@ -54,7 +57,7 @@ func (c Client) request(ctx context.Context, cores []string, pin []byte, req req
 	var failures []string
 	inOtherCluster := 0
 	for _, address := range cores {
-		grant, err := c.requestFrom(ctx, address, pin, req)
+		grant, err := c.requestFrom(ctx, c.Overrides.Apply(address), pin, req)
 		if err == nil || errors.As(err, new(Rejection)) {
 			return grant, err
 		}

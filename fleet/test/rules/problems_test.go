@@ -14,8 +14,8 @@ import (
 // onlyKubernetes are the alerts of the rollout controller, whose state is in Kubernetes and Git.
 var onlyKubernetes = []problem.Kind{"controller-absent", "rollout-rejected", "rollout-stuck"}
 
-// onlyStatus are the kinds that need the settings of all edges, or the policies. Metrics have neither.
-var onlyStatus = []problem.Kind{problem.EdgesDiffer, problem.PolicyNotEnforced}
+// onlyStatus are the kinds that no metric shows.
+var onlyStatus = []problem.Kind{problem.AddressUnreachable, problem.EdgesDiffer, problem.PolicyNotEnforced}
 
 func TestEveryAlertHasAKindOfProblem(t *testing.T) {
 	read := func(path string) string {

@@ -13,6 +13,7 @@ type Kind string
 // The catalog of kinds. A test compares it with the alerts.
 const (
 	AcknowledgementsSlow     Kind = "acknowledgements-slow"
+	AddressUnreachable       Kind = "address-unreachable"
 	AdmissionNotAnswering    Kind = "admission-not-answering"
 	BackupTooOld             Kind = "backup-too-old"
 	CertificateExpires       Kind = "certificate-expires"

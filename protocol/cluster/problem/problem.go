@@ -77,6 +77,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
 	l.addNodes(st)
 	l.blameSlowNodes(st)
+	l.confirmAddresses(st)
 	if st.GetState().GetCluster() != "" {
 		l.excuseFollowers(st)
 		l.addShards(st)

@@ -33,7 +33,7 @@ func TCP(ctx context.Context, address string) (net.Conn, error) {
 func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, address string) (Conn, error), addresses ...string) (Conn, error) {
 	var none Conn
 	if len(addresses) > 0 {
-		ctx = context.WithValue(ctx, firstAddress{}, addresses[0])
+		ctx = WithWanted(ctx, addresses[0])
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the slower attempts
@@ -80,6 +80,11 @@ func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, ad
 }
 
 type firstAddress struct{}
+
+// WithWanted returns a context for dialling a substitute of address.
+func WithWanted(ctx context.Context, address string) context.Context {
+	return context.WithValue(ctx, firstAddress{}, Wanted(ctx, address))
+}
 
 // Wanted returns the address for which a Dial is called. Within Race that is the first
 // one, of which the others are substitutes.

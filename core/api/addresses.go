@@ -1,0 +1,43 @@
+package api
+
+import (
+	"context"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Addresses returns what this node knows about the addresses of the others.
+func (s *Server) Addresses() *addressbook.Book { return s.port.Addresses() }
+
+// peerStarted implements addressbook.Config.Started.
+func (s *Server) peerStarted(ctx context.Context, peer addressbook.Peer) (unixMS int64, ok bool) {
+	conn, err := s.peers.Conn(peer.Address)
+	if err != nil {
+		return 0, false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
+	defer cancel()
+	st, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
+	return st.GetStartedMs(), err == nil && shards.BaseName(st.GetNode().GetId()) == peer.Name
+}
+
+// brokenAddresses reports the core nodes that this one could not reach at their advertised addresses after a restart.
+func (s *Server) brokenAddresses() (reports []*rpc.ProblemReport) {
+	for _, fault := range s.Addresses().Faults() {
+		peer := rpc.NodeNamed(s.shards.State().GetNodes(), fault.Name)
+		if peer.GetAddress() != fault.Address {
+			continue // the node has a new address, or was removed
+		}
+		reports = append(reports, &rpc.ProblemReport{
+			Source:   problem.CoreNodeSource + peer.GetId(),
+			Region:   peer.GetRegion(),
+			Problems: []*rpc.Problem{problem.OfAddress(fault.Address, fault.HasWorked)},
+		})
+	}
+	return reports
+}
