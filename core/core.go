@@ -390,6 +390,12 @@ func (c *Core) State() (*rpc.ControlState, <-chan struct{}) { return c.server.St
 // Addresses returns what this node knows about the addresses of the others, for the other parts of its process.
 func (c *Core) Addresses() *addressbook.Book { return c.server.Addresses() }
 
+// A BackupSurvey says which members of the cluster expect backups.
+type BackupSurvey = api.BackupSurvey
+
+// SurveyBackups asks all members for their backup.max_age.
+func (c *Core) SurveyBackups(ctx context.Context) BackupSurvey { return c.server.SurveyBackups(ctx) }
+
 // controlTime returns the time of the control shard.
 func (c *Core) controlTime() int64 {
 	ms, _ := c.ShardTime(shards.ControlID)

@@ -381,7 +381,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain, Rebalance: cfg.Rebalance,
 		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router, Capacity: e.capacity,
 		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage, Overload: e.overload, Meter: &e.meter,
-		Log: opts.Log, Registry: opts.Registry,
+		Proxies: e.listeners.proxies, Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err
 	}
@@ -468,9 +468,12 @@ func (e *Edge) readyForRequests() error {
 	return e.Ready()
 }
 
+// ReadyForClients returns why new clients should connect elsewhere, or nil if they may connect here.
+func (e *Edge) ReadyForClients() error { return cmp.Or(e.readyForRequests(), e.RedirectsClients()) }
+
 // health returns the checks for the ports of clients and of the server API.
 func (e *Edge) health() api.Health {
-	return api.Health{Ready: e.readyForRequests, Readable: func() error {
+	return api.Health{Ready: e.readyForRequests, Clients: e.ReadyForClients, Readable: func() error {
 		err := e.readyForRequests()
 		if errors.As(err, new(errLost)) {
 			return nil

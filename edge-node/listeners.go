@@ -37,6 +37,7 @@ type listeners struct {
 	web      []clientListener // HTTP and HTTPS
 	raw      []clientListener // TCP, TLS and QUIC
 	options  transport.Options
+	proxies  *proxy.Proxies
 	refused  *prometheus.CounterVec
 	sessions atomic.Pointer[session.Server] // set before anything is served
 	cert     *pki.ServingCertificate        // nil without TLS
@@ -129,7 +130,7 @@ func openListeners(ctx context.Context, cfg Config, opts Options, m *overload.Ma
 		return nil, err
 	}
 
-	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m, wsOrigins: cfg.webSocketOrigins()}
+	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m, proxies: proxies, wsOrigins: cfg.webSocketOrigins()}
 	pending := cfg.poolSize(handshake.MaxBytes, handshakesDivisor)
 	l.pendingBytes = pending
 	l.gate = handshake.NewGate(handshake.Options{
@@ -301,7 +302,7 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	l.apiServer = api.NewServer(e.api)
 	if l.shared != nil {
 		l.shared.Configure(l.server, l.apiServer)
-		l.server.Handler = besidePage(l.shared.ForClients(l.server.Handler), l.shared.ForAPI(e.api))
+		l.server.Handler = besidePage(l.shared.ForClients(l.server.Handler), l.shared.ForAPI(e.api), opts.Routes)
 	}
 	if opts.CheckHost != nil {
 		l.server.Handler = forAllowedHosts(opts.CheckHost, l.server.Handler)
@@ -357,7 +358,7 @@ func noAPIHere(w http.ResponseWriter, _ *http.Request) {
 
 // besidePage serves the API on the clients' port, except where clients have a path below
 // /v1/ themselves.
-func besidePage(clients, api http.Handler) http.Handler {
+func besidePage(clients, api http.Handler, routes map[string]http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", clients)
 	mux.Handle("/v1/", api)
@@ -365,6 +366,9 @@ func besidePage(clients, api http.Handler) http.Handler {
 	mux.Handle(sse.Pattern, clients)
 	mux.Handle(sse.PreflightPattern, clients)
 	mux.Handle(tracks.Prefix, clients)
+	for pattern := range routes {
+		mux.Handle(pattern, clients)
+	}
 	return mux
 }
 

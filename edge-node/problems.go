@@ -16,6 +16,9 @@ func (e *Edge) reportProblems(ctx context.Context, monitor *watch.Monitor, embed
 	monitor.Run(ctx, func(ctx context.Context) {
 		now := time.Now()
 		all := problem.CertificateExpires.FromErrors(e.secure.CheckExpiry(now), e.listeners.cert.CheckExpiry(now))
+		if e.cfg.Limits.PerAddress > 0 {
+			all = append(all, problem.ProxyNotTrusted.FromErrors(e.listeners.proxies.CheckTrust())...)
+		}
 		if embedder != nil {
 			for runbook, err := range embedder() {
 				all = append(all, problem.Kind(runbook).FromErrors(err)...)

@@ -69,7 +69,8 @@ func (s *Server) status() *rpc.NodeStatus {
 }
 
 // Status describes this node to another one.
-func (p peerService) Status(context.Context, *rpc.StatusRequest) (*rpc.NodeStatus, error) {
+func (p peerService) Status(ctx context.Context, _ *rpc.StatusRequest) (*rpc.NodeStatus, error) {
+	p.s.sendMaxAge(ctx)
 	return p.s.status(), nil
 }
 

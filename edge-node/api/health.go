@@ -9,14 +9,20 @@ import (
 // the edge should get no requests, or nil.
 type Health struct {
 	Ready func() error
+	// Clients also fails while the region is drained.
+	Clients func() error
 	// Readable is for the path /, which GKE checks. That balancer stops all traffic if no edge
 	// passes, so this must not fail on all edges when core loses its quorum.
 	Readable func() error
 }
 
-// Register adds the paths /readyz and /.
+// Register adds the paths /readyz, /readyz/clients and /.
 func (h Health) Register(mux *http.ServeMux) {
 	mux.Handle("GET /readyz", serveCheck(h.Ready))
+	mux.HandleFunc("GET /readyz/clients", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Access-Control-Allow-Origin", "*") // pages time it to find the nearest region
+		serveCheck(h.Clients)(w, r)
+	})
 	mux.Handle("GET /{$}", serveCheck(h.Readable))
 }
 

@@ -76,6 +76,9 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	s.mu.Unlock()
 
 	s.srv.met.connects.Inc()
+	if s.srv.Proxies != nil {
+		s.srv.Proxies.NoteUser(claims.User, s.conn.Info().Remote)
+	}
 	if !claims.Expires.IsZero() {
 		s.srv.wheel.add(s, claims.Expires.Add(s.srv.cfg.ExpiryGrace))
 	}

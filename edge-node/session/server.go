@@ -32,6 +32,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
+	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -70,6 +71,7 @@ type Options struct {
 	Verifier   Verifier
 	Revoked    *auth.Revocations
 	Admission  *admission.Check // nil: tokens and policies alone decide who may connect and join
+	Proxies    *proxy.Proxies   // is told where users come from; may be nil
 	Outage     *outage.Switch   // isolates the edge during a drill; nil: no drills
 
 	Log      *slog.Logger

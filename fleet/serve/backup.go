@@ -34,6 +34,7 @@ type BackupConfig struct {
 	Every     time.Duration `yaml:"every" help:"time between two backups"`
 	Keep      int           `yaml:"keep" help:"number of backups to keep; 0: all"`
 	EncryptTo []string      `yaml:"encrypt_to" value:"KEY,KEY" help:"encrypt backups with age to these public keys"`
+	Disabled  bool          `yaml:"disabled" help:"backups were ended on purpose, so status does not report that no machine takes them any more"`
 }
 
 // Validate refuses a schedule that cannot work.
@@ -42,6 +43,8 @@ func (c BackupConfig) Validate() error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("encrypt_to: %w", err)
+	case c.Disabled && c.To != "":
+		return errors.New("disabled, to: use only one of them")
 	case c.Every < time.Second:
 		return errors.New("every: use at least 1s")
 	case c.To == "" && (len(c.EncryptTo) > 0 || c.Every != Default().Backup.Every || c.Keep != Default().Backup.Keep):

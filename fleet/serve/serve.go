@@ -53,12 +53,13 @@ type server struct {
 	edge    *edgenode.Edge
 
 	addresses *addressbook.Book // where the core machines are
-	// An edge machine's address book needs these, but is opened before they exist.
+	// Discovery and an edge machine's address book need these, but are created before they exist.
 	runningEdge     atomic.Pointer[edgenode.Edge]
 	edgeCredentials atomic.Pointer[pki.Credentials]
 
 	importer        importer // for a start with stageImporting
 	renewal, backup lastError
+	backupsStopped  lastError
 }
 
 // Run runs a machine until ctx ends. It writes the next steps to stdout, and the log to stderr.
@@ -258,9 +259,7 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 		Log: s.log.With("part", "edge"), Registry: partRegistry(s.status, "edge"), Problems: s.problems, OwnsProcess: true,
 		UsersBefore: s.m.usersBefore(), BackEnds: s.m.backEnds(), Dial: s.addresses.Dial(dialer.TCP),
 	}
-	if s.acme != nil {
-		opts.Routes = map[string]http.Handler{"GET " + acme.ChallengePath: s.acme.Challenges()}
-	}
+	opts.Routes = s.publicRoutes()
 	if node := s.core.Load(); node != nil {
 		opts.ForeignMemory = node.ExcessMemory
 	}
@@ -283,6 +282,19 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 	return nil
 }
 
+// publicRoutes returns what the public port serves besides the edge's own routes.
+func (s *server) publicRoutes() map[string]http.Handler {
+	routes := map[string]http.Handler{"GET /v1/endpoints": &discovery{
+		region: s.m.Region,
+		state:  func() *rpc.ControlState { return s.runningEdge.Load().State() },
+		ready:  func() error { return s.runningEdge.Load().ReadyForClients() },
+	}}
+	if s.acme != nil {
+		routes["GET "+acme.ChallengePath] = s.acme.Challenges()
+	}
+	return routes
+}
+
 // problems returns the errors of the background tasks, by runbook.
 func (s *server) problems() map[string]error {
 	certificates := s.renewal.get()
@@ -291,6 +303,7 @@ func (s *server) problems() map[string]error {
 	}
 	all := map[string]error{string(problem.CertificateExpires): certificates, string(problem.BackupTooOld): s.backup.get()}
 	all[string(problem.AddressUnreachable)] = s.addressProblem()
+	all[string(problem.BackupsStopped)] = s.backupsStopped.get()
 	maps.DeleteFunc(all, func(_ string, err error) bool { return err == nil })
 	return all
 }
@@ -353,6 +366,9 @@ func (s *server) started(firstStart bool) {
 	s.log.Info("ready", "url", s.publicURL(), "name", s.m.Name, "role", s.m.Role, "region", s.m.Region)
 	if firstStart && s.cfg.Log.Format != "json" {
 		greet(s.out, s.parts)
+	}
+	if node := s.core.Load(); node != nil {
+		s.background(func(ctx context.Context) { s.watchBackups(ctx, node, &s.backupsStopped, s.log) })
 	}
 	if s.cfg.Backup.To != "" && s.m.Role == pki.Core {
 		s.background(func(ctx context.Context) { backupSchedule{s.parts}.run(ctx, &s.backup, s.log) })

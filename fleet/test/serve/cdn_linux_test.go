@@ -82,6 +82,13 @@ func TestNamesMoveToACDN(t *testing.T) {
 		machines[name].awaitOutput(t, "it has saved the addresses", saved, func(text string) bool { return strings.Count(text, "resolved") == want })
 	}
 
+	// The CDN is not trusted yet. Here, the second machine stands for it.
+	machines["chat2"].run(t, `for i in $(seq 12); do
+		token=$(barrage token sign --user "user$i" --room '*=member')
+		curl -sk --max-time 10 -H "X-Forwarded-For: 203.0.113.$i" -H "Authorization: Bearer $token" https://chat1.example.com/v1/rooms/lobby/events >/dev/null 2>&1 &
+	done`)
+	awaitStatus(t, first, "the proxy is reported", func(status string) bool { return strings.Contains(status, "not trusted, such as 192.0.2.12") })
+
 	// At the CDN, one name is refused, one accepts connections and hangs, and one gets no response.
 	hanging, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "192.0.2.1:7000")
 	succeed(t, err)

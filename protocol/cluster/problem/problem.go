@@ -96,6 +96,14 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 		}
 	}
 
+	// Each core machine finds this, and it is not the fault of any.
+	for i, item := range l {
+		if item.Kind == BackupsStopped {
+			l[i].Region = ""
+			l[i].Source = ""
+		}
+	}
+
 	slices.SortFunc(l, func(a, b Item) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Cause, b.Cause))
 	})

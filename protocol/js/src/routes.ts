@@ -2,6 +2,7 @@
 import { maxRoutes } from "./bounds.js";
 import { BarrageError, temporary } from "./errors.js";
 import { globals } from "./globals.js";
+import { nearest } from "./nearest.js";
 import type { ClientOptions } from "./types.js";
 
 /** Expands a configured endpoint, which may be just a path or just an origin, to a WebSocket URL. */
@@ -19,7 +20,7 @@ export function merge(endpoints: readonly string[], known: readonly string[]): s
 
 export const configured = ({ endpoints = [] }: ClientOptions) => [endpoints].flat().map(address);
 
-/** Asks discovery, if there is one, for its WebSocket endpoints. */
+/** Asks discovery, if there is one, for its WebSocket endpoints. If it offers regions, the nearest comes first. */
 export async function discovered(url?: string): Promise<string[]> {
   if (!url) return [];
   if (typeof fetch !== "function") {
@@ -31,12 +32,12 @@ export async function discovered(url?: string): Promise<string[]> {
   let message: string;
   try {
     const response = await fetch(url);
-    const endpoints: unknown = (await response.json().catch(() => undefined))?.endpoints;
+    const { endpoints, regions } = (await response.json().catch(() => undefined)) ?? {};
     const usable = Array.isArray(endpoints) ? merge(endpoints, []) : [];
-    if (usable.length) return usable;
+    if (usable.length) return Array.isArray(regions) ? merge(await nearest(regions), usable) : usable;
     message = `${url} returned status ${response.status} and no WebSocket endpoints`;
   } catch (error) {
     message = `No response from ${url}: ${error}`;
   }
-  throw temporary("unreachable", message, { hint: "The discover option must be the URL of federation's GET /v1/endpoints." });
+  throw temporary("unreachable", message, { hint: "The discover option must be the URL of GET /v1/endpoints." });
 }

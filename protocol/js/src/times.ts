@@ -9,6 +9,10 @@ export const connectTimeoutStep = 500;
 export const tokenTimeout = 15_000;
 /** How long discovery or a connection attempt runs before the next endpoint is tried in parallel. */
 export const attemptDelay = 1500;
+/** How long the search for the nearest region may take. It is part of discovery, so it must end within `attemptDelay`. */
+export const maxProbeTime = 1000;
+/** What DNS and the CPU may add to the first request to a region. */
+export const probeSetupTime = 100;
 /** How long a handover waits for replies on the old connection. An edge that has lost core never sends them. */
 export const handoverTimeout = 1000;
 /** How long the server may stay silent with replies outstanding before it is pinged. */

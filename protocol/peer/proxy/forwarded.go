@@ -17,11 +17,16 @@ const forwardedFor = "X-Forwarded-For"
 // is ignored, because such a balancer passes the client's headers on without reading them.
 func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 	peer := parseHop(r.RemoteAddr)
-	if p.protocol || len(p.trusted) == 0 {
+	if p.protocol {
 		return peer
 	}
 	if !p.trusted.Contains(peer.Addr()) {
-		if r.Header.Get(forwardedFor) != "" {
+		if r.Header.Get(forwardedFor) == "" {
+			return peer
+		}
+
+		p.untrusted.noteIgnored(peer, LastHop(r).Addr())
+		if len(p.trusted) > 0 {
 			p.warnUnexpected.Do(func() {
 				p.log.Warn("ignored X-Forwarded-For from an address that is not trusted; if that is your proxy, add its network to proxy.trusted", "remote", r.RemoteAddr)
 			})

@@ -5,6 +5,7 @@ package proxy
 import (
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"net/netip"
 	"runtime"
@@ -53,6 +54,8 @@ type Proxies struct {
 	log      *slog.Logger
 
 	warnUnexpected, warnMissing, warnInvalid rate.Sometimes // warnings about headers
+
+	untrusted untrustedDetector
 }
 
 // New checks the configuration. Headers that contradict it are reported to log.
@@ -62,6 +65,7 @@ func New(c Config, log *slog.Logger) (*Proxies, error) {
 		return nil, fmt.Errorf("proxy: %w", err)
 	}
 	p := &Proxies{trusted: trusted, protocol: c.Protocol, log: log}
+	p.untrusted.seed = maphash.MakeSeed()
 	p.warnUnexpected.Interval = warnEvery
 	p.warnMissing.Interval = warnEvery
 	p.warnInvalid.Interval = warnEvery

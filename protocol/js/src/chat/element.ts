@@ -14,6 +14,7 @@ import { chatView, overlayView, type View } from "./view.js";
 const reflected = {
   room: "room",
   endpoint: "endpoint",
+  discover: "discover",
   theme: "theme",
   tokenUrl: "token-url",
   emotesUrl: "emotes-url",
@@ -35,6 +36,8 @@ export class BarrageChat extends Base {
   declare room?: string;
   /** Edge URLs in order of preference, separated by spaces. */
   declare endpoint?: string;
+  /** The URL of discovery, which leads to the nearest region. `endpoint` is used if it fails. */
+  declare discover?: string;
   declare theme?: "light" | "dark";
   declare tokenUrl?: string;
   declare emotesUrl?: string;
@@ -243,16 +246,17 @@ export class BarrageChat extends Base {
     const { tokenUrl } = this;
     const token = this.token ?? this.getAttribute("token") ?? undefined;
     const endpoint = this.endpoint?.trim() || BarrageChat.defaultEndpoint;
-    const source = JSON.stringify([endpoint, typeof token === "function" || (token ?? tokenUrl)]);
+    const discover = this.discover?.trim();
+    const source = JSON.stringify([endpoint, discover, typeof token === "function" || (token ?? tokenUrl)]);
     if (this.client || this.ownClient?.source !== source) this.releaseClient();
     if (this.client) return this.client;
 
-    if (!endpoint) {
+    if (!endpoint && !discover) {
       warn('set the endpoint attribute to an edge\'s URL, such as "https://chat.example.com", or set the client property');
       return undefined;
     }
 
-    const options = { endpoints: endpoint.split(/\s+/), token: typeof token === "string" ? token : this.getToken };
+    const options = { endpoints: endpoint?.split(/\s+/), discover, token: typeof token === "string" ? token : this.getToken };
     this.ownClient ??= { client: createClient(options), source };
     return this.ownClient.client;
   }

@@ -1,7 +1,7 @@
 // The element's type in React's JSX. It names none of React's types, since an application may not have them.
 import type { BarrageChat } from "./element.js";
 
-type Properties = "room" | "endpoint" | "theme" | "overlay" | "video" | "client" | "token";
+type Properties = "room" | "endpoint" | "discover" | "theme" | "overlay" | "video" | "client" | "token";
 type Looks = "emotes" | "badges" | "strings" | "renderMessage" | "playingDate";
 type Common = "id" | "className" | "lang" | "dir" | "hidden" | "slot";
 

@@ -1,0 +1,100 @@
+package serve
+
+import (
+	"cmp"
+	"encoding/json"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/transport"
+)
+
+// discovery serves GET /v1/endpoints on the public port. It uses the edge's copy of the cluster's state, so it works on
+// edge machines too, and without core.
+type discovery struct {
+	region string
+	state  func() *rpc.ControlState // nil before core has been reached
+	ready  func() error
+
+	latest atomic.Pointer[stateView]
+}
+
+type stateView struct {
+	state *rpc.ControlState
+	*region.View
+}
+
+type endpointList struct {
+	Endpoints []string `json:"endpoints"`
+	// Regions lets a client find the nearest one. It is absent if there is no choice, or the client has named its region.
+	Regions []regionChoice `json:"regions,omitempty"`
+}
+
+type regionChoice struct {
+	Name      string   `json:"name"`
+	Probe     string   `json:"probe"` // a URL that responds with 200 while the first endpoint accepts clients
+	Endpoints []string `json:"endpoints"`
+}
+
+func (d *discovery) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	list := d.list(r.URL.Query().Get("region"))
+
+	w.Header().Set("Access-Control-Allow-Origin", "*")
+	if len(list.Endpoints) == 0 {
+		w.Header().Set("Cache-Control", "no-store")
+		http.Error(w, "no edge is known to accept clients; try again in a few seconds", http.StatusServiceUnavailable)
+		return
+	}
+
+	// A CDN that shared one response would send a whole crowd to the same machine.
+	w.Header().Set("Cache-Control", "private, max-age=5")
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(list) // fails only if the client has disconnected
+}
+
+// list returns the response for a client. clientRegion is empty if the client does not know where it is.
+func (d *discovery) list(clientRegion string) (list endpointList) {
+	state := d.state()
+	if state == nil {
+		return list
+	}
+	view := d.latest.Load()
+	if view == nil || view.state != state {
+		view = &stateView{state, region.NewView(state, nil)}
+		d.latest.Store(view)
+	}
+
+	first := cmp.Or(clientRegion, d.region)
+	list.Endpoints = view.Endpoints(first, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	if first == d.region && d.ready() != nil {
+		list.Endpoints = view.StartElsewhere(list.Endpoints, d.region)
+	}
+
+	if choices := regionChoices(view.Regions, list.Endpoints); clientRegion == "" && len(choices) > 1 {
+		list.Regions = choices
+	}
+	return list
+}
+
+// regionChoices groups the WebSocket endpoints by region, in their order.
+func regionChoices(regions []region.Region, endpoints []string) (choices []regionChoice) {
+	for _, r := range regions {
+		own := slices.DeleteFunc(slices.Clone(endpoints), func(url string) bool {
+			return !strings.HasPrefix(url, "ws") || !slices.Contains(r.Endpoints, url)
+		})
+		if len(own) == 0 {
+			continue
+		}
+
+		// For example, wss://chat.example.com/v1/ws becomes https://chat.example.com/readyz/clients.
+		base := strings.TrimSuffix(strings.TrimSuffix(own[0], transport.WebSocketPath), "/")
+		probe := "http" + strings.TrimPrefix(base, "ws") + "/readyz/clients"
+		choices = append(choices, regionChoice{Name: r.Name, Probe: probe, Endpoints: own})
+	}
+	return choices
+}
