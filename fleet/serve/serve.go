@@ -264,6 +264,7 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 		opts.ForeignMemory = node.ExcessMemory
 	}
 
+	s.tokenKeys.addresses.Store(s.addresses)
 	s.tokenKeys.pull(ctx) // a key may have been removed while this machine was off
 	s.edge, err = s.stack.StartEdge(ctx, cfg, opts)
 	if err != nil {

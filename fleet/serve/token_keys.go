@@ -5,10 +5,12 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -26,6 +28,8 @@ type keyFollower struct {
 	dir     string // the data directory
 	log     *slog.Logger
 	problem lastError
+
+	addresses atomic.Pointer[addressbook.Book] // nil until the machine has started
 }
 
 func newKeyFollower(m machine, log *slog.Logger) *keyFollower {
@@ -81,9 +85,14 @@ func (f *keyFollower) fetchNewest(ctx context.Context) (newest *tokenkey.Keys, _
 
 	ctx, cancel := context.WithTimeout(ctx, pullKeysTimeout)
 	defer cancel()
-	offers := make([]*tokenkey.Keys, len(m.Peers))
+	peers := m.Peers
+	if addresses := f.addresses.Load(); addresses != nil {
+		peers = addresses.Expand(peers)
+	}
+
+	offers := make([]*tokenkey.Keys, len(peers))
 	var asking sync.WaitGroup
-	for i, address := range m.Peers {
+	for i, address := range peers {
 		asking.Go(func() {
 			if keys, err := enroll.TokenKeys(ctx, address, enroll.Pin(ca), credentials, ""); err == nil {
 				offers[i] = &keys

@@ -66,7 +66,7 @@ type entry struct {
 	Resolved string `json:"resolved,omitempty"` // where the advertised address led when it last worked
 	Broken   bool   `json:"broken,omitempty"`   // it was found broken, and has not worked since
 
-	route       string    // the override or the remembered address at which the last check found the node
+	route       string    // where the last check found the node: at the advertised address, its override, or a remembered one
 	started     int64     // when the node's process had started, at the last check
 	workedWith  int64     // the value of started when the advertised address last worked
 	failedSince time.Time // since when only the advertised address fails; zero: it works, or the node is down
@@ -115,15 +115,16 @@ func (b *Book) lookUp(address string) (_ entry, remembered []string) {
 	return e, slices.DeleteFunc(slices.Compact(remembered), func(other string) bool { return other == address })
 }
 
-// Expand returns advertised addresses together with the others that may lead to their nodes, best first. It is for
-// callers that can use any core node, and try the addresses themselves.
+// Expand replaces each advertised address by the one at which the last check found its node, or else by all at which the
+// node may be. It is for callers that can use any core node, and try the addresses themselves.
 func (b *Book) Expand(addresses []string) (all []string) {
 	for _, address := range addresses {
 		e, remembered := b.lookUp(address)
-		for _, candidate := range append([]string{e.route, b.cfg.Overrides.Apply(address)}, remembered...) {
-			if candidate != "" && !slices.Contains(all, candidate) {
-				all = append(all, candidate)
-			}
+		if e.route != "" {
+			all = append(all, e.route)
+		} else {
+			all = append(all, b.cfg.Overrides.Apply(address))
+			all = append(all, remembered...)
 		}
 	}
 	return all

@@ -188,8 +188,8 @@ func TestLastAddressIsUsedAfterARestart(t *testing.T) {
 				w.restart()
 
 				w.wantConnect(oldIP)
-				if got := w.book.Expand([]string{advertised}); !slices.Equal(got, []string{oldIP, advertised}) {
-					w.t.Errorf("the addresses to try are %q, want the one that works first", got)
+				if got := w.book.Expand([]string{advertised}); !slices.Equal(got, []string{oldIP}) {
+					w.t.Errorf("the addresses to try are %q, want the one that works", got)
 				}
 			})
 		})

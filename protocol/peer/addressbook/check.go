@@ -110,7 +110,7 @@ func (b *Book) check(ctx context.Context, dial dialer.Dial, peer Peer) {
 
 	e.route = ""
 	found, err := b.probe(ctx, dial, peer, target)
-	if overridden && err == nil {
+	if err == nil {
 		e.route = target
 	}
 	if !overridden && err != nil {
