@@ -67,7 +67,7 @@ func rotateKey(ctx context.Context, c operator.Call, o *rotateOptions) error {
 // begin makes all edges accept a new key, and only then makes it the one that signs.
 func (r rotation) begin(ctx context.Context) error {
 	// Machines that cannot report their keys cannot copy them either.
-	status, err := r.await(ctx, "do not report their keys; upgrade them, or check barrage status", func(guard.Edge) bool { return false })
+	status, err := r.await(ctx, "no keys are reported by %s; upgrade all machines, or check barrage status", func(guard.Edge) bool { return false })
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (r rotation) begin(ctx context.Context) error {
 		return err
 	}
 	newKey := view.Accepted[len(view.Accepted)-1]
-	status, err = r.await(ctx, "do not accept the new key yet; "+copyByHand, func(edge guard.Edge) bool { return usesOurKeys(edge) && !acceptsAny(edge, newKey) })
+	status, err = r.await(ctx, "the new key is not accepted yet on %s; "+copyByHand, func(edge guard.Edge) bool { return usesOurKeys(edge) && !acceptsAny(edge, newKey) })
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (r rotation) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	status, err := r.await(ctx, "may still accept the old key; "+copyByHand, func(edge guard.Edge) bool { return acceptsAny(edge, view.Removed...) })
+	status, err := r.await(ctx, "the old key may still be accepted on %s; "+copyByHand, func(edge guard.Edge) bool { return acceptsAny(edge, view.Removed...) })
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (r rotation) finish(ctx context.Context) error {
 	return r.Printf(view, "the edges no longer accept %s\nnext: replace your copy of %s, because a restore with the old copy would accept it again", strings.Join(view.Removed, ", "), r.keysDir)
 }
 
-const copyByHand = "check their logs, or copy " + tokensPublic + " to those that barrage serve does not run, and send them SIGHUP"
+const copyByHand = "check the log there, or for an edge without barrage serve, copy " + tokensPublic + " and send SIGHUP"
 
 // step lets the server take a step, if one is given, and returns its keys.
 func (r rotation) step(ctx context.Context, step tokenkey.Step) (rotationView, error) {
@@ -125,7 +125,8 @@ func (r rotation) step(ctx context.Context, step tokenkey.Step) (rotationView, e
 	return rotationView{KeyFile: filepath.Join(r.keysDir, tokensKey), Accepted: accepted, Removed: keys.Removed}, err
 }
 
-// await waits until all attached edges report their keys, and none is behind. complaint describes those that are.
+// await waits until all attached edges report their keys, and none is behind. complaint is the format of the
+// error, for the names of those that are.
 func (r rotation) await(ctx context.Context, complaint string, isBehind func(guard.Edge) bool) (*rpc.ClusterStatusResponse, error) {
 	var waitingFor error
 	for {
@@ -141,7 +142,7 @@ func (r rotation) await(ctx context.Context, complaint string, isBehind func(gua
 			case len(edges) == 0:
 				waitingFor = errors.New("no edge is attached to core; check barrage status")
 			case len(behind) > 0:
-				waitingFor = fmt.Errorf("the edges %s %s", guard.Names(behind), complaint)
+				waitingFor = fmt.Errorf(complaint, guard.Names(behind))
 			default:
 				return status, nil
 			}
