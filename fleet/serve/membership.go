@@ -22,8 +22,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// refreshEvery is the longest time between two checks of the certificates. An edge also learns of new core machines then.
-const refreshEvery = 10 * time.Minute
+const (
+	// refreshEvery is the longest time between two checks of the certificates.
+	refreshEvery = 10 * time.Minute
+	// followPeersEvery is how often an edge machine compares its saved peers with the cluster's state.
+	followPeersEvery = time.Second
+)
 
 // A membership keeps a machine's keys, certificates and list of peers current. It alone writes machineFile.
 type membership struct {
@@ -203,8 +207,8 @@ func (ms *membership) setPeers(addresses []string) error {
 	return nil
 }
 
-// run refreshes the membership until ctx ends. node is nil on an edge.
-func (ms *membership) run(ctx context.Context, node *core.Core, problem *lastError, log *slog.Logger) {
+// run refreshes the membership until ctx ends. node is nil on an edge machine, which uses edgeState instead.
+func (ms *membership) run(ctx context.Context, node *core.Core, edgeState func() *rpc.ControlState, problem *lastError, log *slog.Logger) {
 	for {
 		var err error
 		var changed <-chan struct{}
@@ -224,11 +228,33 @@ func (ms *membership) run(ctx context.Context, node *core.Core, problem *lastErr
 			wait = min(wait, 30*time.Second)
 		}
 		problem.set(inSection("the certificates between machines cannot be renewed", err), log)
+		if node == nil {
+			ms.followPeers(ctx, edgeState, wait)
+			continue
+		}
+
 		select {
 		case <-time.After(wait):
 		case <-changed:
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+// followPeers keeps an edge machine's saved peers current for a while. Otherwise a restart soon after the core machines
+// have got new addresses would find none of them.
+func (ms *membership) followPeers(ctx context.Context, state func() *rpc.ControlState, duration time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, duration)
+	defer cancel()
+
+	for ctx.Err() == nil {
+		select {
+		case <-time.After(followPeersEvery):
+		case <-ctx.Done(): // check once more, because the machine may be stopping
+		}
+		if addresses := enroll.Addresses(state()); len(addresses) > 0 {
+			_ = ms.setPeers(addresses) // the next renewal reports a lasting error
 		}
 	}
 }

@@ -175,7 +175,8 @@ func (s *server) start(ctx context.Context) (err error) {
 		return err
 	}
 
-	s.background(func(ctx context.Context) { member.run(ctx, s.core.Load(), &s.renewal, s.log) })
+	edgeState := func() *rpc.ControlState { return s.runningEdge.Load().State() }
+	s.background(func(ctx context.Context) { member.run(ctx, s.core.Load(), edgeState, &s.renewal, s.log) })
 	return s.startEdge(ctx)
 }
 
