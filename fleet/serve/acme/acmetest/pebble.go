@@ -41,6 +41,9 @@ type Pebble struct {
 	CA        string         // for acme.ca
 	Roots     *x509.CertPool // verifies the certificates that it issues
 	RootsFile string         // the same, as PEM
+
+	// Point changes the IPv4 address to which Pebble resolves a domain.
+	Point func(domain, address string)
 }
 
 // Start runs a Pebble until the test ends. It skips the test if a program is missing.
@@ -89,9 +92,14 @@ func Start(t testing.TB, o Options) *Pebble {
 	}
 
 	p := &Pebble{Directory: "https://" + listen + "/dir", CA: cert, Roots: x509.NewCertPool()}
+	p.Point = func(domain, address string) {
+		request("http://"+dnsManagement+"/clear-a", "--fail", "--data", fmt.Sprintf(`{"host":%q}`, domain))
+		request("http://"+dnsManagement+"/add-a", "--fail", "--data", fmt.Sprintf(`{"host":%q,"addresses":[%q]}`, domain, address))
+	}
+
 	request("http://" + dnsManagement)
 	for domain, address := range o.Hosts {
-		request("http://"+dnsManagement+"/add-a", "--fail", "--data", fmt.Sprintf(`{"host":%q,"addresses":[%q]}`, domain, address))
+		p.Point(domain, address)
 	}
 
 	request(p.Directory)
