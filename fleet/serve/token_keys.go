@@ -1,9 +1,12 @@
 package serve
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,21 +58,61 @@ func (f *keyFollower) run(ctx context.Context, reload func()) {
 
 // rotate takes a step of a rotation. The previous step may have been taken on another machine.
 func (f *keyFollower) rotate(ctx context.Context, step tokenkey.Step) error {
-	f.pull(ctx)
+	offers := f.pull(ctx)
+	if step == tokenkey.Add {
+		if err := f.checkAgreement(offers); err != nil {
+			return err
+		}
+	}
 	return f.Apply(step, time.Now())
 }
 
-// pull copies newer keys. An error is only logged, because status names a machine that stays behind.
-func (f *keyFollower) pull(ctx context.Context) {
-	newest, err := f.fetchNewest(ctx)
-	if newest != nil {
-		err = f.Adopt(*newest)
+// checkAgreement returns an error if the keys were edited by hand on only some core machines. A rotation would copy
+// this machine's keys to all. That could bring a withdrawn key back, and remove the one that the back end uses.
+func (f *keyFollower) checkAgreement(offers []keyOffer) error {
+	own, err := f.Read()
+	if err != nil {
+		return err
 	}
-	f.problem.set(inSection("the keys for tokens cannot be updated", err), f.log)
+	ownKeys, err := own.Fingerprints()
+	if err != nil {
+		return err
+	}
+	slices.Sort(ownKeys)
+
+	for _, offer := range offers {
+		otherKeys, _ := offer.Fingerprints() // a damaged file has none
+		slices.Sort(otherKeys)
+		if offer.Version == own.Version && !slices.Equal(otherKeys, ownKeys) {
+			return fmt.Errorf("the core machine at %s has other keys in %s: %v, and this one %v; "+
+				"copy the right %[2]s and %[5]s to all core machines, send them SIGHUP, and repeat this command",
+				offer.address, tokensPublic, otherKeys, ownKeys, tokensKey)
+		}
+	}
+	return nil
 }
 
-// fetchNewest asks all other core machines at once. It returns nil if none responds.
-func (f *keyFollower) fetchNewest(ctx context.Context) (newest *tokenkey.Keys, _ error) {
+// A keyOffer has the keys of another core machine.
+type keyOffer struct {
+	tokenkey.Keys
+
+	address string
+}
+
+// pull copies newer keys, and returns all that were offered. An error is only logged, because status names a machine
+// that stays behind.
+func (f *keyFollower) pull(ctx context.Context) []keyOffer {
+	offers, err := f.fetchOffers(ctx)
+	if len(offers) > 0 {
+		newest := slices.MaxFunc(offers, func(a, b keyOffer) int { return cmp.Compare(a.Version, b.Version) })
+		err = f.Adopt(newest.Keys)
+	}
+	f.problem.set(inSection("the keys for tokens cannot be updated", err), f.log)
+	return offers
+}
+
+// fetchOffers asks all other core machines at once. It leaves out those that do not respond.
+func (f *keyFollower) fetchOffers(ctx context.Context) ([]keyOffer, error) {
 	m, err := readMachine(f.dir) // its list of peers changes
 	if err != nil || len(m.Peers) == 0 {
 		return nil, err
@@ -90,21 +133,16 @@ func (f *keyFollower) fetchNewest(ctx context.Context) (newest *tokenkey.Keys, _
 		peers = addresses.Expand(peers)
 	}
 
-	offers := make([]*tokenkey.Keys, len(peers))
+	offers := make([]keyOffer, len(peers))
 	var asking sync.WaitGroup
 	for i, address := range peers {
 		asking.Go(func() {
 			if keys, err := enroll.TokenKeys(ctx, address, enroll.Pin(ca), credentials, ""); err == nil {
-				offers[i] = &keys
+				offers[i] = keyOffer{keys, address}
 			}
 		})
 	}
 	asking.Wait()
 
-	for _, offer := range offers {
-		if offer != nil && (newest == nil || offer.Version > newest.Version) {
-			newest = offer
-		}
-	}
-	return newest, nil
+	return slices.DeleteFunc(offers, func(offer keyOffer) bool { return offer.address == "" }), nil
 }

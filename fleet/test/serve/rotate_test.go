@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // accepts reports whether the machine accepts a token now.
@@ -90,6 +92,30 @@ func TestRotateKey(t *testing.T) {
 	off.loseData().start("--restore", backup)
 	wantAccepted(t, "the old key after a restore", oldToken, false, off)
 	wantAccepted(t, "the new key after a restore", newToken, true, off)
+}
+
+func TestRotationDoesNotSpreadAForgottenKey(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	edited := newHost(t, "edited").start()
+	forgotten := newHost(t, "forgotten").start("--join", edited.run("serve", "invite"))
+	withdrawn := read(t, edited.dir, "keys", tokenkey.PublicFile)
+
+	// An operator replaces the key by hand, but only on one machine.
+	private, public, err := token.NewKey(token.EdDSA)
+	succeed(t, err)
+	edited.Stop(rig.Timeout)
+	succeed(t, os.WriteFile(filepath.Join(edited.dir, "keys", tokenkey.PrivateFile), private, 0o600))
+	succeed(t, os.WriteFile(filepath.Join(edited.dir, "keys", tokenkey.PublicFile), public, 0o600))
+	edited.start()
+	forgotten.prints("edges differ in auth.keys", "status")
+
+	if _, err := forgotten.try("serve", "rotate-key"); err == nil || !strings.Contains(err.Error(), "has other keys") {
+		t.Errorf("a rotation from differing files: got %v, want a refusal", err)
+	}
+	if got := read(t, forgotten.dir, "keys", tokenkey.PublicFile); got != withdrawn {
+		t.Errorf("the refused rotation has changed the keys to:\n%s", got)
+	}
 }
 
 func TestOnlyCoreMachinesGetThePrivateKey(t *testing.T) {
