@@ -21,6 +21,9 @@ func (h Health) Register(mux *http.ServeMux) {
 	mux.Handle("GET /readyz", serveCheck(h.Ready))
 	mux.HandleFunc("GET /readyz/clients", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Access-Control-Allow-Origin", "*") // pages time it to find the nearest region
+		if r.URL.Query().Has("last") {
+			w.Header().Set("Connection", "close") // or each region would keep an idle connection for every new viewer
+		}
 		serveCheck(h.Clients)(w, r)
 	})
 	mux.Handle("GET /{$}", serveCheck(h.Readable))

@@ -44,6 +44,8 @@ type regionChoice struct {
 func (d *discovery) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	list := d.list(r.URL.Query().Get("region"))
 
+	// Every viewer asks once. An idle HTTP connection takes about 45 KB, far more than the viewer's WebSocket.
+	w.Header().Set("Connection", "close")
 	w.Header().Set("Access-Control-Allow-Origin", "*")
 	if len(list.Endpoints) == 0 {
 		w.Header().Set("Cache-Control", "no-store")

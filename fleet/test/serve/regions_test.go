@@ -44,6 +44,17 @@ func TestPublicPortLeadsClientsToRegions(t *testing.T) {
 	eu.serves("/v1/endpoints?region=us", `{"endpoints":[`+usURL+","+euURL+`]}`)
 	us.serves("/readyz/clients", "200 * ok")
 
+	// Every viewer asks every region, so a connection must not stay idle after its last request.
+	for path, wantClosed := range map[string]bool{"/v1/endpoints": true, "/readyz/clients": false, "/readyz/clients?last": true} {
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+us.http+path, nil)
+		res, err := http.DefaultClient.Do(req)
+		succeed(t, err)
+		succeed(t, res.Body.Close())
+		if res.Close != wantClosed {
+			t.Errorf("%s closes its connection: got %t, want %t", path, res.Close, wantClosed)
+		}
+	}
+
 	eu.run("region", "drain", "us")
 	us.serves("/readyz/clients", "503 * not ready")
 	us.serves("/readyz", "200  ok")

@@ -14,9 +14,10 @@ const roundTripsPerProbe = 4;
 /** Times the second request, because the page may already have a connection to one region, but not to the others. */
 async function roundTrip(url: string, signal?: AbortSignal): Promise<number> {
   let duration = 0;
-  for (let i = 0; i < 2; i++) {
+  // After the last request, the server closes the connection.
+  for (const query of ["", "?last"]) {
     const start = now();
-    const response = await fetch(url, { signal });
+    const response = await fetch(url + query, { signal });
     await response.text(); // frees the connection
     if (!response.ok) throw new Error(`${url} accepts no clients`);
     duration = now() - start;

@@ -442,11 +442,11 @@ for (const [name, euTime, usTime, usAccepts, want] of [
       { probe: "eu", endpoints: [eu] },
       { probe: "us", endpoints: [us] },
     ];
-    const delays = { eu: [euTime, euTime], us: [3 * usTime, usTime] };
+    const delays = { eu: euTime, "eu?last": euTime, us: 3 * usTime, "us?last": usTime };
     t.mock.method(globalThis, "fetch", async (url) => {
       if (!delays[url]) return { json: async () => ({ endpoints: [eu, us], regions }) };
-      await new Promise((resolve) => setTimeout(resolve, delays[url].shift()));
-      return { ok: url === "eu" || usAccepts, text: async () => "" };
+      await new Promise((resolve) => setTimeout(resolve, delays[url]));
+      return { ok: url.startsWith("eu") || usAccepts, text: async () => "" };
     });
 
     const ada = client("ada", { endpoints: eu, discover: "https://eu/v1/endpoints" });
