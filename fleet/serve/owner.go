@@ -11,10 +11,15 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 )
 
 // ownNames are the server's entries in the data directory, which may have others too.
-var ownNames = []string{machineFile, machineKey, lastBackupFile, backupProblemFile, lastUsersFile, backEndsFile, keysDir, certsDir, stack.OperatorDir, coreDir, rulesDir, acmeDir}
+var ownNames = []string{
+	machineFile, machineKey, stack.PublicPath(machineKey), addressbook.FileName,
+	lastBackupFile, backupProblemFile, lastUsersFile, backEndsFile,
+	keysDir, certsDir, stack.OperatorDir, coreDir, rulesDir, acmeDir,
+}
 
 // returnToOwner gives the server's files to the owner of the data directory, if root runs the server. So a service
 // still starts after root has restored or joined by hand.

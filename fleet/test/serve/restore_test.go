@@ -123,18 +123,26 @@ func TestRootLeavesFilesToTheOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.start("--restore", backup, "--backup-to", t.TempDir()).await("stored a backup", a.log)
-	a.Stop(rig.Timeout)
-	err := filepath.Walk(a.dir, func(path string, info fs.FileInfo, err error) error {
-		if err != nil {
-			return err
-		}
-		if uid := info.Sys().(*syscall.Stat_t).Uid; (uid == service) == (path == unrelated) {
-			t.Errorf("%s belongs to user %d", path, uid)
-		}
-		return nil
+
+	edge := newHost(t, "edge")
+	succeed(t, os.Mkdir(edge.dir, 0o700))
+	succeed(t, os.Chown(edge.dir, service, service))
+	edge.start("--join", a.run("serve", "invite", "--role", "edge")).await("resolved", func() (string, error) {
+		text, err := os.ReadFile(filepath.Join(edge.dir, "addresses.json"))
+		return string(text), err
 	})
-	if err != nil {
-		t.Fatal(err)
+
+	for _, h := range []*host{edge, a} {
+		h.Stop(rig.Timeout)
+		succeed(t, filepath.Walk(h.dir, func(path string, info fs.FileInfo, err error) error {
+			if err != nil {
+				return err
+			}
+			if uid := info.Sys().(*syscall.Stat_t).Uid; (uid == service) == (path == unrelated) {
+				t.Errorf("%s belongs to user %d", path, uid)
+			}
+			return nil
+		}))
 	}
 }
 
