@@ -35,6 +35,8 @@ func (p parts) warnings() (warnings []string) {
 		switch {
 		case setting.Value == defaults[i].Value:
 			// The user has not changed this setting.
+		case setting.Key == "core.dial":
+			// An edge machine dials core too.
 		case p.m.Role == pki.Edge && slices.Contains(coreSections, section):
 			warnings = append(warnings, setting.Key+" has no effect, because this machine is only an edge")
 		case section == "acme" && p.cfg.tlsMode() != tlsACME:

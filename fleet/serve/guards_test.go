@@ -53,6 +53,12 @@ func TestEdgeMachineAcceptsSettingsOfCoreMachines(t *testing.T) {
 	}
 }
 
+func TestEdgeMachineUsesDialOverrides(t *testing.T) {
+	if warnings := joiningEdge(t, "--core-dial chat:7000=127.0.0.1:7000").warnings(); len(warnings) > 0 {
+		t.Errorf("got the warnings %q, want none", warnings)
+	}
+}
+
 func TestCheckJoin(t *testing.T) {
 	_, public, err := token.NewKey(token.EdDSA)
 	succeed(t, err)
