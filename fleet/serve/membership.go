@@ -34,7 +34,9 @@ type membership struct {
 	parts
 	life      time.Duration // lifetime of its certificates; an edge derives it from the one that core offers
 	tokenKeys *tokenkey.Store
-	addresses *addressbook.Book // only on an edge machine
+	addresses *addressbook.Book // on a core machine, nil until its node has started
+
+	forCommands []string // what the local context has
 }
 
 // prepare creates or fetches what the parts need to start.
@@ -58,7 +60,29 @@ func (ms *membership) prepare(ctx context.Context) error {
 
 	// A core machine issues its own certificates at every start, without checking that it is still a member: if all
 	// machines were off, there is no quorum to ask yet. That is safe, because core rejects a removed node anyway.
-	return errors.Join(ms.renewCore(true), cli.WriteLocalContext(ms.m.dir, ms.cores()))
+	return errors.Join(ms.renewCore(true), ms.writeLocalContext())
+}
+
+// writeLocalContext tells the commands on a core machine where the core nodes are. They need the other machines while
+// this one is stopped, and cannot consult its address book.
+func (ms *membership) writeLocalContext() error {
+	servers := ms.cores()
+	if ms.addresses != nil {
+		for _, address := range ms.addresses.Expand(ms.m.Peers) {
+			if !slices.Contains(servers, address) {
+				servers = append(servers, address)
+			}
+		}
+	}
+	if slices.Equal(servers, ms.forCommands) {
+		return nil
+	}
+
+	if err := cli.WriteLocalContext(ms.m.dir, servers); err != nil {
+		return err
+	}
+	ms.forCommands = servers
+	return nil
 }
 
 func (ms *membership) join(ctx context.Context) error {
@@ -197,11 +221,6 @@ func (ms *membership) setPeers(addresses []string) error {
 	if err := next.m.save(); err != nil {
 		return err
 	}
-	if ms.m.Role == pki.Core {
-		if err := cli.WriteLocalContext(ms.m.dir, next.cores()); err != nil {
-			return err
-		}
-	}
 
 	ms.parts = next
 	return nil
@@ -209,6 +228,11 @@ func (ms *membership) setPeers(addresses []string) error {
 
 // run refreshes the membership until ctx ends. node is nil on an edge machine, which uses edgeState instead.
 func (ms *membership) run(ctx context.Context, node *core.Core, edgeState func() *rpc.ControlState, problem *lastError, log *slog.Logger) {
+	if node != nil {
+		ms.addresses = node.Addresses()
+		defer func() { problem.set(ms.writeLocalContext(), log) }()
+	}
+
 	for {
 		var err error
 		var changed <-chan struct{}
@@ -263,7 +287,7 @@ func (ms *membership) followPeers(ctx context.Context, state func() *rpc.Control
 // Otherwise it renews nothing, and reports an error once a renewal is due.
 func (ms *membership) refreshCore(state *rpc.ControlState) error {
 	if rpc.NodeNamed(state.GetNodes(), ms.m.Name) != nil {
-		return errors.Join(ms.renewCore(false), ms.setPeers(enroll.Addresses(state)))
+		return errors.Join(ms.renewCore(false), ms.setPeers(enroll.Addresses(state)), ms.writeLocalContext())
 	}
 	if ms.renewalDue(pki.Core) {
 		return errors.New("this machine is not a member; see barrage core status on another one")

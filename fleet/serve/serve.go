@@ -155,7 +155,7 @@ func (s *server) start(ctx context.Context) (err error) {
 	}
 
 	s.tokenKeys = newKeyFollower(s.m, s.log)
-	member := &membership{s.parts, s.cfg.CertificateLife, s.tokenKeys.Store, s.addresses}
+	member := &membership{parts: s.parts, life: s.cfg.CertificateLife, tokenKeys: s.tokenKeys.Store, addresses: s.addresses}
 	if err := member.prepare(ctx); err != nil {
 		return err
 	}

@@ -106,7 +106,11 @@ func TestNamesMoveToACDN(t *testing.T) {
 	reboot(t, machines, func(string) string { return "" })
 	awaitStatus(t, first, "all names are still reported", reportsAll)
 
-	// Without those, the operator says where the others are, and advertises new addresses.
+	// Commands on a machine that is stopped use the others.
+	first.server.Stop(rig.Timeout)
+	awaitStatus(t, first, "another machine responds", func(status string) bool { return strings.Contains(status, "replica-missing") })
+
+	// Without the saved addresses, the operator says where the others are, and advertises new addresses.
 	ips := map[string]string{"chat1": "192.0.2.11", "chat2": "192.0.2.12", "chat3": "192.0.2.13"}
 	const overrides = "--core-dial chat1.example.com:7000=192.0.2.11:7000,chat2.example.com:7000=192.0.2.12:7000,chat3.example.com:7000=192.0.2.13:7000"
 	reboot(t, machines, func(name string) string {
