@@ -116,7 +116,7 @@ spec:
 
     {{- if $server }}
     {{- $c := include "barrage.config" $this | fromYaml }}
-    {{- $urls := list ($c.auth).jwks_url ($c.admission).address (($c.filter).hook).address ($c.demand).prometheus ($c.oidc).issuer }}
+    {{- $urls := list ($c.auth).jwks_url ($c.admission).address (($c.filter).hook).address ($c.demand).prometheus ($c.oidc).issuer ($c.outbound).proxy }}
     {{- range ($c.auth).issuers }}{{ $urls = append $urls .jwks_url }}{{ end }}
     {{- range $values.env }}{{ if regexMatch "^OTEL_.*_ENDPOINT$" .name }}{{ $urls = append $urls .value }}{{ end }}{{ end }}
     {{- with include "barrage.reach" (dict "addresses" $urls "namespace" $.Release.Namespace) }}{{ trim . | nindent 4 }}{{ end }}

@@ -111,6 +111,19 @@ func TestPoliciesOpenOnlyThePortsOfTheSettings(t *testing.T) {
 	contains(t, string(text(find[networkingv1.NetworkPolicy](t, files, "eu-1", "edge-admission"))), "kubernetes.io/metadata.name: web")
 }
 
+func TestProcessesReachTheirProxy(t *testing.T) {
+	const config = `config: {outbound: {proxy: "http://user:secret@proxy.example.com:3128"}}`
+	files := render(t, fleet(t, "  per_pod: 20000\n", "  "+config+"\n", "\nregions:", "\nfederation: {"+config+"}\nregions:"))
+
+	open := openPorts(t, files, "eu-1")
+
+	for _, part := range []string{"edge", "federation"} {
+		if want := []int{3128, 7000}; !slices.Equal(open[part], want) {
+			t.Errorf("%s may connect to %v, want %v", part, open[part], want)
+		}
+	}
+}
+
 func TestConsoleReachesItsIdentityProvider(t *testing.T) {
 	files := render(t, fleet(t, "\nregions:", `
 federation: {config: {oidc: {issuer: "https://id.example.com:8443/staff", client_id: console, roles: {admin: [platform]}}}}

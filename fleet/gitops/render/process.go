@@ -137,6 +137,7 @@ func (p *process) outboundAddresses() map[string]list {
 	addressesByPolicy := map[string]list{
 		"keys": {p.text("auth.jwks_url")}, "admission": {p.text("admission.address")}, "hook": {p.text("filter.hook.address")},
 		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.user.Config["events_url"]}, "sign-in": {p.text("oidc.issuer")},
+		"proxy": {p.text("outbound.proxy")},
 	}
 
 	issuers, _ := lookUp(p.conf, "auth.issuers").(list)

@@ -204,6 +204,19 @@ func TestValuesReachTheObjects(t *testing.T) {
 	}
 }
 
+func TestProcessesReachTheirProxy(t *testing.T) {
+	need.Tier(t, need.Slow)
+	const config = `{config: {outbound: {proxy: "http://user:secret@proxy.example.com:3128"}}}`
+
+	all := objects(t, template(t, "{edge: "+config+", federation: "+config+"}"))
+
+	for _, name := range []string{"NetworkPolicy/barrage-edge", "NetworkPolicy/barrage-federation"} {
+		if text := strings.Join(pathValues("", all[name]), "\n") + "\n"; !strings.Contains(text, "port=3128\n") {
+			t.Errorf("%s does not open the proxy's port:\n%s", name, text)
+		}
+	}
+}
+
 func TestReleaseLeavesItsNeighboursAlone(t *testing.T) {
 	need.Tier(t, need.Slow)
 	other := objects(t, template(t, "{fullnameOverride: other, backup: {storage: 5Gi}}"))
