@@ -79,7 +79,7 @@ func (r *Runner) reshape(ctx context.Context) (waits string, err error) {
 	}
 
 	if limit := waveTimeout(r.Fleet); time.Since(r.lastProgress) > limit {
-		return "", fmt.Errorf("no progress for %s: %s\nNothing was undone. Run the same command to continue, or barrage fleet rollback", limit, action.Text)
+		return "", fmt.Errorf("no progress for %s: %s\nNothing was undone. Run the same command to continue, or merge the earlier fleet file", limit, action.Text)
 	}
 	return r.note(action.Text), nil
 }
