@@ -69,6 +69,7 @@ const (
 	LevelOverload       = 4 // rooms have an allowance for messages with priority, and edges report that they are busy
 
 	LevelCapacity = 5 // edges report how many clients they can serve
+	LevelGuards   = 5 // edges report their keys and checks
 	LevelSenders  = 5 // a temporary refusal holds up only the later publishes of its sender
 	LevelMemory   = 5 // a leader marks sections with its voters' shortage of memory, and presence applies to the other rooms
 

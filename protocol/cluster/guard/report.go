@@ -40,6 +40,7 @@ type Edge struct {
 	Region string
 	Set    Set                      // nil: it has not reported yet, or its version does not
 	Ages   map[string]time.Duration // for how long it has had the values of each setting
+	TooOld bool                     // its version does not report
 }
 
 // Edges returns the edges that are attached to core, sorted by name.
@@ -55,7 +56,7 @@ func Edges(status *rpc.ClusterStatusResponse) (edges []Edge) {
 	}
 
 	for _, attached := range status.GetState().GetEdges() {
-		edge := Edge{Name: attached.GetName(), Region: attached.GetRegion()}
+		edge := Edge{Name: attached.GetName(), Region: attached.GetRegion(), TooOld: attached.GetLevel() < rpc.LevelGuards}
 		if guards := reports[attached.GetIncarnation()]; guards != nil {
 			edge.Set = Set{}
 			edge.Ages = map[string]time.Duration{}

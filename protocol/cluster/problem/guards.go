@@ -31,6 +31,10 @@ func (l *list) addGuards(st *rpc.ClusterStatusResponse) {
 		}
 	}
 
+	if text, age := uncompared(edges); age >= maxSlowChange {
+		l.add("", "", EdgesDiffer.Because("%s", text))
+	}
+
 	lacking := map[string][]guard.Edge{} // by setting
 	patterns := map[string][]string{}
 	for _, edge := range edges {
@@ -46,12 +50,36 @@ func (l *list) addGuards(st *rpc.ClusterStatusResponse) {
 
 // changes describes the differences between edges that a rolling change can explain.
 func changes(st *rpc.ClusterStatusResponse) (texts []string) {
-	for _, d := range disagreements(guard.Edges(st)) {
+	edges := guard.Edges(st)
+	for _, d := range disagreements(edges) {
 		if !d.lasts(st.GetState()) {
 			texts = append(texts, d.String())
 		}
 	}
+
+	if text, age := uncompared(edges); text != "" && age < maxSlowChange {
+		texts = append(texts, text)
+	}
 	return texts
+}
+
+// uncompared describes the edges of an older release, if they run beside edges that report. Such an edge may lack any
+// guard, and a core machine of that release follows no key rotation. age is the uptime of the oldest edge that reports.
+func uncompared(edges []guard.Edge) (text string, age time.Duration) {
+	var tooOld []guard.Edge
+	var ages []time.Duration
+	for _, edge := range edges {
+		if edge.TooOld {
+			tooOld = append(tooOld, edge)
+		}
+		ages = slices.AppendSeq(ages, maps.Values(edge.Ages))
+	}
+
+	if len(tooOld) == 0 || len(ages) == 0 {
+		return "", 0
+	}
+	text = fmt.Sprintf("the keys and checks of %s cannot be compared, because an older release does not report them; finish the upgrade", guard.Names(tooOld))
+	return text, slices.Max(ages)
 }
 
 // A disagreement is a setting in which edges differ.

@@ -12,7 +12,7 @@ import (
 )
 
 // withEdges returns a cluster with the edges e1, e2 and so on. Each is described by its region, the age of a setting and
-// its values, as in "eu 5m key1 key2". An edge with only a region reports no guards.
+// its values, as in "eu 5m key1 key2". An edge with only a region runs a release that reports no guards.
 func withEdges(t *testing.T, setting string, edges ...string) *rpc.ClusterStatusResponse {
 	st := cluster("abc", 0)
 	st.State.Edges = nil
@@ -24,6 +24,7 @@ func withEdges(t *testing.T, setting string, edges ...string) *rpc.ClusterStatus
 		st.State.Edges = append(st.State.Edges, &rpc.Edge{Name: fmt.Sprint("e", incarnation), Region: fields[0], Incarnation: incarnation, Level: rpc.Level})
 		known.ReportingEdges = append(known.ReportingEdges, incarnation)
 		if len(fields) == 1 {
+			st.State.Edges[i].Level = 4
 			continue
 		}
 
@@ -46,7 +47,9 @@ func TestOnlyLastingDifferencesAreProblems(t *testing.T) {
 		want    string
 	}{
 		"same":                       {guard.Hook, []string{"eu 9h set", "us 9h set"}, false, none},
-		"older version":              {guard.Hook, []string{"eu 9h set", "eu"}, false, none},
+		"older release":              {guard.Hook, []string{"eu", "eu"}, true, none},
+		"upgrade":                    {guard.Hook, []string{"eu 9h set", "eu"}, true, changing},
+		"forgotten upgrade":          {guard.Hook, []string{"eu 13h set", "eu 1m set", "eu"}, true, lasting},
 		"rolling change":             {guard.Hook, []string{"eu 9h", "eu 20m set", "eu 30s set"}, false, changing},
 		"rolling change has stopped": {guard.Hook, []string{"eu 9h", "eu 20m set", "eu 3m set"}, false, lasting},
 		"new edges hide nothing":     {guard.Hook, []string{"eu 9h", "eu 2h set", "eu 30s set"}, false, lasting},
@@ -72,7 +75,7 @@ func TestOnlyLastingDifferencesAreProblems(t *testing.T) {
 }
 
 func TestGuardProblemsNameEdgesAndSetting(t *testing.T) {
-	st := withEdges(t, guard.Hook, "eu 1h set", "eu 1h", "eu 1h set", "eu")
+	st := withEdges(t, guard.Hook, "eu 13h set", "eu 1h", "eu 1h set", "eu")
 	st.State.Policies = &rpc.Policies{Policies: []*rpc.Policy{{Pattern: "live:*", Hook: "open"}, {Pattern: "quiet:*", Hook: "off"}}}
 	// An earlier run of e1 is no longer attached, but its report is still kept.
 	known := st.GetNodes()[1].GetKnownProblems()
@@ -85,9 +88,21 @@ func TestGuardProblemsNameEdgesAndSetting(t *testing.T) {
 
 	want := []string{
 		"edges-differ: edges differ in filter.hook.address: set on e1, e3; not set on e2",
+		"edges-differ: the keys and checks of e4 cannot be compared, because an older release does not report them; finish the upgrade",
 		"policy-not-enforced: the policy for live:* needs filter.hook.address, which is not set on e2",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestEdgeThatHasYetToReportIsNotOlder(t *testing.T) {
+	st := withEdges(t, guard.Hook, "eu 13h set", "eu")
+	st.State.Edges[1].Level = rpc.Level
+
+	summary := Summarize(st, time.Unix(1000, 0))
+
+	if len(summary.Changes) > 0 || len(summary.Problems) > 0 {
+		t.Errorf("got the changes %q and the problems %v, want none", summary.Changes, summary.Problems)
 	}
 }
