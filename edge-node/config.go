@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/edge-node/tracks"
+	"github.com/barrage-im/barrage/protocol/cluster/guard"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
@@ -35,6 +36,7 @@ type Config struct {
 	TLS       string   `yaml:"tls" value:"DIR" help:"directory with ca.crt, tls.crt and tls.key (role edge) for connections to core"`
 	Advertise []string `yaml:"advertise" help:"URLs at which clients reach this edge (ws://…, wss://…, tcp://…, tcps://…, quic://…, and https://… for WebTransport); empty: derived from the listeners"`
 	Anonymous bool     `yaml:"anonymous" help:"accept clients without a token, as members of every room; only when every listener is on loopback"`
+	DiffersIn []string `yaml:"differs_in" value:"KEY,KEY" help:"keys, such as listen.origins, in which this edge differs from the others on purpose; barrage status does not compare them"`
 
 	Lease      time.Duration `yaml:"lease" help:"core removes this edge's members from their rooms after this long without contact"`
 	Hold       time.Duration `yaml:"hold" help:"how long publishes are buffered while the connection to core is down; then they are refused"`
@@ -166,6 +168,7 @@ func (c Config) Validate() error {
 		bad("limits.track_cache %d: use a number of bytes, or 0 for the default", c.Limits.TrackCache)
 	}
 
+	errs = append(errs, guard.CheckDiffersIn(c.DiffersIn))
 	errs = append(errs, c.Listen.validate()...)
 
 	// Without an HTTP listener, a proxy can pass on the client's address only with the PROXY protocol over raw TCP.

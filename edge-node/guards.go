@@ -26,6 +26,7 @@ func (e *Edge) guards() guard.Set {
 
 func (c Config) guards(tokenKeys, filterKeys []string) guard.Set {
 	set := c.Auth.Guards()
+	set.Put(guard.DiffersIn, c.DiffersIn...)
 	set.Put(guard.TokenKeys, tokenKeys...)
 	set.PutPresent(guard.Anonymous, c.Anonymous)
 	set.Put(guard.Origins, c.Listen.Origins...)

@@ -64,6 +64,7 @@ type Config struct {
 	Console ConsoleConfig `yaml:"console"`
 
 	Advertise    []string      `yaml:"advertise" help:"URLs at which clients reach this machine; empty: the domain, with the encrypted listeners' ports"`
+	DiffersIn    []string      `yaml:"differs_in" value:"KEY,KEY" help:"keys, such as listen.origins, in which this machine differs from the others on purpose; barrage status does not compare them"`
 	Drain        time.Duration `yaml:"drain" help:"time over which clients are asked to move when this machine stops, or its region is drained"`
 	MemoryBudget config.Bytes  `yaml:"memory_budget" help:"memory for the process and its sockets; near it, the edge sheds load or core creates no new rooms, whichever uses it; 0: 90 % of the container's limit, or 75 % of the machine's memory"`
 

@@ -23,6 +23,30 @@ func (p parts) clusterKeys() []string {
 // guards describes the machine's edge. It needs none of the cluster's keys, so it works before a join.
 func (p parts) guards() (guard.Set, error) { return p.edge("").Guards(p.clusterKeys()...) }
 
+// recogniseCopies describes the keys from a copy of a file of clusterKeys as guards describes that file itself.
+func (p parts) recogniseCopies(sets ...guard.Set) error {
+	withDefaults := parts{cfg: Default(), m: p.m}
+	cluster, err := withDefaults.edge("").Guards()
+	if err != nil {
+		return err
+	}
+
+	for _, set := range sets {
+		var tokenKeys []string
+		for _, key := range set[guard.TokenKeys] {
+			if slices.Contains(cluster[guard.TokenKeys], key) {
+				key = tokensPublic
+			}
+			tokenKeys = append(tokenKeys, key)
+		}
+		set.Put(guard.TokenKeys, tokenKeys...)
+
+		isClusterKey := func(key string) bool { return slices.Contains(cluster[guard.FilterKeys], key) }
+		set.Put(guard.FilterKeys, slices.DeleteFunc(set[guard.FilterKeys], isClusterKey)...)
+	}
+	return nil
+}
+
 // checkJoin rejects a machine that would let through what this one stops, or that cannot enforce a policy.
 // A stricter machine may join, because that can be the first step of a change.
 func (p parts) checkJoin(joining guard.Set, policies *rpc.Policies) error {
@@ -33,12 +57,15 @@ func (p parts) checkJoin(joining guard.Set, policies *rpc.Policies) error {
 	if err != nil {
 		return err
 	}
+	if err := p.recogniseCopies(own, joining); err != nil {
+		return err
+	}
 
 	reasons := map[string]string{} // by setting
 	for setting, patterns := range joining.Unenforced(policies) {
 		reasons[setting] = "not set here, but the policy for " + strings.Join(patterns, ", ") + " needs it"
 	}
-	for _, d := range joining.Compare(own) {
+	for _, d := range joining.Compared().Compare(own.Compared()) {
 		if d.Bypasses() {
 			reasons[d.Setting] = fmt.Sprintf("%s here, but %s on %s", guard.Describe(d.Own), guard.Describe(d.Other), p.m.Name)
 		}

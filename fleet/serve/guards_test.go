@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
+	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -65,11 +66,26 @@ func TestCheckJoin(t *testing.T) {
 	ownKey := filepath.Join(t.TempDir(), "own.pub")
 	succeed(t, os.WriteFile(ownKey, public, 0o600))
 
+	// Every member has the cluster's keys.
+	cluster := joiningEdge(t, "").m
+	succeed(t, createKeys(cluster))
+	clusterFiles, err := readKeys(cluster, pki.Edge)
+	succeed(t, err)
+	copiedTokenKey := "--auth-keys EdDSA:" + cluster.keyPath(tokensPublic)
+	copiedFilterKey := "--filter-keys " + cluster.keyPath(stack.FilterPublic)
+
 	const clusterKey = "--auth-keys EdDSA:DATA/keys/tokens.pub"
 	const hook = "--filter-hook-address 127.0.0.1:1"
 	for _, tc := range []struct{ member, joining, admission, want string }{
 		{member: "", joining: clusterKey},
+		{member: "", joining: copiedTokenKey},
+		{member: copiedTokenKey, joining: ""},
+		{member: copiedFilterKey, joining: ""},
+		{member: "", joining: "--auth-keys EdDSA:" + ownKey, want: "auth.keys"},
 		{member: "", joining: hook},
+		{member: hook + " --differs-in filter.hook.address", joining: ""},
+		{member: hook, joining: "--differs-in filter.hook.address"},
+		{member: hook, joining: "--differs-in auth.keys", want: "filter.hook.address: not set here"},
 		{member: hook, joining: "--filter-hook-address 127.0.0.1:2"},
 		{member: hook, joining: "", want: "filter.hook.address: not set here"},
 		{member: "--auth-keys EdDSA:" + ownKey, joining: "", want: "auth.keys: [tokens.pub] here"},
@@ -81,7 +97,10 @@ func TestCheckJoin(t *testing.T) {
 		succeed(t, err)
 		policies := &rpc.Policies{Policies: []*rpc.Policy{{Pattern: "paid:*", Admission: tc.admission}}}
 
-		err = joiningEdge(t, tc.member).checkJoin(guards, policies)
+		member := joiningEdge(t, tc.member)
+		succeed(t, writeKeys(member.m, clusterFiles, keyFiles(pki.Edge)...))
+
+		err = member.checkJoin(guards, policies)
 
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%q joins %q: got %v, want %q", tc.joining, tc.member, err, tc.want)

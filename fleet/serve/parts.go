@@ -84,6 +84,7 @@ func (p parts) edge(acmeFile string) edgenode.Config {
 	edge.Drain = settings.Drain
 	edge.MemoryBudget = settings.MemoryBudget
 
+	edge.DiffersIn = settings.DiffersIn
 	edge.Auth = settings.Auth
 	edge.Limits = settings.Limits
 	edge.Adaptive = settings.Heartbeat

@@ -53,4 +53,11 @@ func TestMachineWithoutTheHook(t *testing.T) {
 
 	a.prints("the policy for lobby needs filter.hook.address, which is not set on b, c", "status")
 	a.prints("edges differ in filter.hook.address: set on a; not set on b, c", "status")
+
+	// A difference on purpose is not listed, but a policy that cannot be enforced still is.
+	b.Kill()
+	b.start("--differs-in", "filter.hook.address")
+	a.prints("edges differ in filter.hook.address: set on a; not set on c\n", "status")
+	a.prints("which is not set on b, c", "status")
+	newHost(t, "typo").refuses(2, `differs_in "filter.hook": use one of`, "--differs-in", "filter.hook")
 }

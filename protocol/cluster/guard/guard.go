@@ -34,6 +34,25 @@ const (
 	FilterKeys       = "filter.keys"
 )
 
+// DiffersIn is the setting that names the others in which an edge differs on purpose.
+const DiffersIn = "differs_in"
+
+// configurable are the settings that DiffersIn can name.
+var configurable = []string{
+	Anonymous, Origins, RequireOrigin, Issuers, Audience, ClientIDs, Prefix, TokenKeys, KeySetURL, AllowNoExpiry,
+	Admission, AdmissionConnect, Hook, FilterKeys,
+}
+
+// CheckDiffersIn returns an error if a value of DiffersIn is not a setting that edges compare.
+func CheckDiffersIn(settings []string) error {
+	for _, setting := range settings {
+		if !slices.Contains(configurable, setting) {
+			return fmt.Errorf("%s %.80q: use one of %s", DiffersIn, setting, strings.Join(configurable, ", "))
+		}
+	}
+	return nil
+}
+
 // Present is the value of a switch that is on, and of a service that is configured.
 const Present = "set"
 
@@ -59,6 +78,19 @@ func (s Set) PutPresent(setting string, present bool) {
 	if present {
 		s[setting] = []string{Present}
 	}
+}
+
+// Compared returns the settings that must be the same on other edges.
+func (s Set) Compared() Set {
+	compared := maps.Clone(s)
+	delete(compared, DiffersIn)
+	for _, setting := range s[DiffersIn] {
+		delete(compared, setting)
+		if setting == KeySetURL {
+			delete(compared, FetchedKeys)
+		}
+	}
+	return compared
 }
 
 // A Difference is a setting in which one edge differs from another.

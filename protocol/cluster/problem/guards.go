@@ -92,7 +92,7 @@ type disagreement struct {
 func disagreements(edges []guard.Edge) (all []disagreement) {
 	groups := map[string][][]guard.Edge{} // by setting
 	for _, edge := range edges {
-		for setting, values := range edge.Set {
+		for setting, values := range edge.Set.Compared() {
 			own := guard.Set{setting: values}
 			i := slices.IndexFunc(groups[setting], func(group []guard.Edge) bool { return len(own.Compare(group[0].Set)) == 0 })
 			if i < 0 {
