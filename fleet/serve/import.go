@@ -25,6 +25,7 @@ import (
 	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/fleet/dev"
 	"github.com/barrage-im/barrage/fleet/dev/demo"
+	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -177,8 +178,29 @@ func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.C
 		return x.undoDevSettings(ctx, core, state)
 	case x.newKeys:
 		fmt.Fprintf(x.out, "Warning: %s was empty, so all keys are new. Earlier tokens and secrets of webhooks do not work.\n", x.m.path(keysDir))
+	case !x.cfg.Auth.Configured():
+		if err := x.printTokenKeyAge(); err != nil {
+			return err
+		}
 	}
 	return x.removeMachines(ctx, core, state)
+}
+
+// printTokenKeyAge lets the operator notice a copy of the keys from before a rotation. The restore cannot know that
+// itself, because backups contain no keys, and may be older than the rotation too.
+func (x importer) printTokenKeyAge() error {
+	keys, err := tokenkey.NewStore(x.m.path(keysDir), false).Read()
+	if err != nil {
+		return err
+	}
+
+	age := "has never been rotated"
+	if keys.Version > 0 {
+		age = "was last rotated on " + time.UnixMilli(keys.Version).UTC().Format(time.DateOnly)
+	}
+	fmt.Fprintf(x.out, "The token key in %s %s. If you have rotated it since, the old key works again: "+
+		"replace it with barrage serve rotate-key.\n", x.m.path(keysDir), age)
+	return nil
 }
 
 // removeMachines removes all other machines from the restored cluster, so that they must join again.

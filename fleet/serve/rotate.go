@@ -95,6 +95,10 @@ func (r rotation) begin(ctx context.Context) error {
 		return err
 	}
 	view.Absent = r.warnOfAbsent(status)
+	if oldKeys := view.Accepted[:len(view.Accepted)-1]; len(oldKeys) > 1 {
+		r.Warnf("--finish will remove all of these keys from %s: %s; to keep one, put it into a file of its own, and name both files in auth.keys",
+			tokensPublic, strings.Join(oldKeys, ", "))
+	}
 	return r.Printf(view, "the edges accept both the old key and the new key %s\nnext: give %s to your back end, and then run barrage serve rotate-key --finish", newKey, view.KeyFile)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -92,6 +93,46 @@ func TestRotateKey(t *testing.T) {
 	off.loseData().start("--restore", backup)
 	wantAccepted(t, "the old key after a restore", oldToken, false, off)
 	wantAccepted(t, "the new key after a restore", newToken, true, off)
+	off.await("was last rotated on", off.log)
+}
+
+func TestRestoreWithKeysFromBeforeARotation(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	lost, replacement := newHost(t, "a").start(), newHost(t, "a")
+	succeed(t, os.CopyFS(filepath.Join(replacement.dir, "keys"), os.DirFS(filepath.Join(lost.dir, "keys"))))
+	oldToken := lost.userToken()
+	lost.run("serve", "rotate-key")
+	lost.run("serve", "rotate-key", "--finish")
+	backup := lost.backup()
+	lost.Kill()
+
+	replacement.start("--restore", backup).await("has never been rotated", replacement.log)
+	replacement.run("serve", "rotate-key")
+	replacement.run("serve", "rotate-key", "--finish")
+
+	wantAccepted(t, "the old key", oldToken, false, replacement)
+	wantAccepted(t, "the newest key", replacement.userToken(), true, replacement)
+}
+
+func TestRotationWarnsBeforeItRemovesAnAddedKey(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	a := newHost(t, "a").start()
+	a.Stop(rig.Timeout)
+	_, added, err := token.NewKey(token.EdDSA)
+	succeed(t, err)
+	accepted := read(t, a.dir, "keys", tokenkey.PublicFile) + string(added)
+	succeed(t, os.WriteFile(filepath.Join(a.dir, "keys", tokenkey.PublicFile), []byte(accepted), 0o600))
+	a.start()
+
+	command := exec.CommandContext(t.Context(), a.Program, "serve", "rotate-key")
+	command.Env = append(os.Environ(), a.Env...)
+	out, err := command.CombinedOutput()
+
+	if err != nil || !strings.Contains(string(out), "--finish will remove all of these keys") {
+		t.Errorf("got %v, and no warning in:\n%s", err, out)
+	}
 }
 
 func TestRotationDoesNotSpreadAForgottenKey(t *testing.T) {
