@@ -2,7 +2,6 @@ package serve
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -128,19 +127,7 @@ func (m *vm) run(t *testing.T, script string) string {
 // await repeats a script until it succeeds and prints a text.
 func (m *vm) await(t *testing.T, script, text string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
-	defer cancel()
-
-	rig.Eventually(t, ctx, script+" prints "+text, func() error {
-		out, err := exec.CommandContext(ctx, "nsenter", m.shell(script)...).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		if !strings.Contains(string(out), text) {
-			return errors.New(string(out))
-		}
-		return nil
-	})
+	m.awaitOutput(t, script+" prints "+text, script, func(output string) bool { return strings.Contains(output, text) })
 }
 
 // execute runs a program that must succeed, and returns its standard output.
