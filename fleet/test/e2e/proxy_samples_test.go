@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -66,7 +67,30 @@ func TestProxySamplesPassAllClientTraffic(t *testing.T) {
 			if log := edge.Output(t); strings.Contains(log, "X-Forwarded-For") {
 				t.Errorf("the proxy does not report the client's address:\n%s", log)
 			}
+
+			echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Received", r.Header.Get("X-Forwarded-For"))
+			}))
+			defer echo.Close()
+			checkForwardedIsAppended(t, proxy(echo.Listener.Addr().String()), &tls.Config{RootCAs: public.roots})
 		})
+	}
+}
+
+// checkForwardedIsAppended plays a CDN. If the proxy dropped its header, proxy.trusted could not reveal the viewer.
+func checkForwardedIsAppended(t *testing.T, address string, secure *tls.Config) {
+	t.Helper()
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address, nil)
+	req.Header.Set("X-Forwarded-For", "203.0.113.1")
+
+	res, err := (&http.Transport{TLSClientConfig: secure, DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+
+	if got, want := res.Header.Get("Received"), "203.0.113.1, 127.0.0.1"; got != want {
+		t.Errorf("X-Forwarded-For is %q, want %q", got, want)
 	}
 }
 

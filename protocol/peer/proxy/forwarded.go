@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"iter"
 	"net/http"
 	"net/netip"
@@ -10,7 +11,11 @@ import (
 
 const forwardedFor = "X-Forwarded-For"
 
-// Client returns the address of the client that sent r. The port is 0 if the proxy does not report it.
+// cdnHeaders are where the large CDNs repeat the viewer's address. Unlike X-Forwarded-For, they pass through a proxy that
+// does not trust the CDN, such as Caddy by default. They only help CheckTrust, and never decide who the client is.
+var cdnHeaders = []string{"Cf-Connecting-Ip", "Fastly-Client-Ip", "True-Client-Ip"}
+
+// Client returns the address of the client that sent r. If the proxy does not report the port, it is 0 or the proxy's own.
 //
 // Each proxy appends its peer to X-Forwarded-For, so the client is the last address that is not
 // trusted. The client may have forged all addresses before that one. With the PROXY protocol the header
@@ -25,7 +30,9 @@ func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 			return peer
 		}
 
-		p.untrusted.noteIgnored(peer, LastHop(r).Addr())
+		if reported := LastHop(r).Addr(); looksLikeProxy(peer.Addr(), reported) {
+			p.untrusted.noteIgnored(peer, reported)
+		}
 		if len(p.trusted) > 0 {
 			p.warnUnexpected.Do(func() {
 				p.log.Warn("ignored X-Forwarded-For from an address that is not trusted; if that is your proxy, add its network to proxy.trusted", "remote", r.RemoteAddr)
@@ -34,20 +41,38 @@ func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 		return peer
 	}
 
-	var client netip.AddrPort
-	for client = range hops(r) {
-		if !p.trusted.Contains(client.Addr()) {
-			break
-		}
-	}
-	if client.IsValid() {
-		return client
+	client, reported := p.lastUntrustedHop(r)
+	if !client.IsValid() {
+		p.warnMissing.Do(func() {
+			p.log.Warn("no address in X-Forwarded-For from a trusted address, which now counts as the client; if that is your proxy, let it append this header, or use proxy.protocol", "remote", r.RemoteAddr)
+		})
+		return peer
 	}
 
-	p.warnMissing.Do(func() {
-		p.log.Warn("no address in X-Forwarded-For from a trusted address, which now counts as the client; if that is your proxy, let it append this header, or use proxy.protocol", "remote", r.RemoteAddr)
-	})
-	return peer
+	if looksLikeProxy(client.Addr(), reported) {
+		// NoteUser needs a port to tell this connection from the others of the same address.
+		client = netip.AddrPortFrom(client.Addr(), cmp.Or(client.Port(), peer.Port()))
+		p.untrusted.noteIgnored(client, reported)
+	}
+	return client
+}
+
+// lastUntrustedHop returns the client of a trusted proxy, and the address that this client reports as its own client, if any.
+// If all hops are trusted, the client is the first one.
+func (p *Proxies) lastUntrustedHop(r *http.Request) (client netip.AddrPort, reported netip.Addr) {
+	for hop := range hops(r) {
+		if client.IsValid() && !p.trusted.Contains(client.Addr()) {
+			return client, hop.Addr()
+		}
+		client = hop
+	}
+
+	for _, name := range cdnHeaders {
+		if value := r.Header.Get(name); value != "" {
+			return client, parseHop(value).Addr()
+		}
+	}
+	return client, netip.Addr{}
 }
 
 // LastHop is Client for a process that is reachable only through one proxy, whose address is not known.

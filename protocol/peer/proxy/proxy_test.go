@@ -49,7 +49,7 @@ func TestClientIsLastUntrustedHop(t *testing.T) {
 	const proxy = "10.0.0.1:9"
 	for name, c := range map[string]struct{ peer, forwarded, want, warning string }{
 		"one proxy":        {proxy, "192.0.2.1", "192.0.2.1:0", ""},
-		"a chain":          {proxy, "192.0.2.66, 192.0.2.1,fd00::1 , 10.0.0.2:80", "192.0.2.1:0", ""},
+		"a chain":          {proxy, "192.0.2.66, 192.0.2.1,fd00::1 , 10.0.0.2:80", "192.0.2.1:9", ""},
 		"several lines":    {proxy, "192.0.2.66\nrubbish, 192.0.2.1\n10.0.0.2", "192.0.2.1:0", ""},
 		"a port":           {proxy, "192.0.2.1:5", "192.0.2.1:5", ""},
 		"IPv6":             {"[fd00::1%eth0]:9", "2001:db8::1", "[2001:db8::1]:0", ""},

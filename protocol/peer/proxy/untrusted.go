@@ -28,9 +28,9 @@ type untrustedDetector struct {
 	recent  []userArrival // oldest first
 }
 
-// An ignoredHop is a request whose X-Forwarded-For was ignored.
+// An ignoredHop is a request whose report of a client was ignored.
 type ignoredHop struct {
-	peer   netip.AddrPort
+	peer   netip.AddrPort // what Client has returned
 	client netip.Addr
 }
 
@@ -43,12 +43,18 @@ func (d *untrustedDetector) slot(peer netip.AddrPort) *ignoredHop {
 	return &d.pending[maphash.Comparable(d.seed, peer)%pendingSlots]
 }
 
-func (d *untrustedDetector) noteIgnored(peer netip.AddrPort, client netip.Addr) {
+// looksLikeProxy reports whether sender, which reports the address client, may be a proxy that the operator should trust.
+func looksLikeProxy(sender, client netip.Addr) bool {
 	// Loopback has no limit of connections.
-	if peer.Addr().IsLoopback() || !client.IsValid() || client == peer.Addr() {
-		return
+	if sender.IsLoopback() || !client.IsValid() || client == sender {
+		return false
 	}
 
+	// A public address with private clients is the web proxy of the viewers' company.
+	return sender.IsPrivate() || !client.IsPrivate()
+}
+
+func (d *untrustedDetector) noteIgnored(peer netip.AddrPort, client netip.Addr) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pending == nil {
