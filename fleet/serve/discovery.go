@@ -37,8 +37,8 @@ type endpointList struct {
 
 type regionChoice struct {
 	Name      string   `json:"name"`
-	Probe     string   `json:"probe"` // a URL that responds with 200 while the first endpoint accepts clients
 	Endpoints []string `json:"endpoints"`
+	Probes    []string `json:"probes"` // for each endpoint, a URL that responds with 200 while it accepts clients
 }
 
 func (d *discovery) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -93,10 +93,17 @@ func regionChoices(regions []region.Region, endpoints []string) (choices []regio
 			continue
 		}
 
-		// For example, wss://chat.example.com/v1/ws becomes https://chat.example.com/readyz/clients.
-		base := strings.TrimSuffix(strings.TrimSuffix(own[0], transport.WebSocketPath), "/")
-		probe := "http" + strings.TrimPrefix(base, "ws") + "/readyz/clients"
-		choices = append(choices, regionChoice{Name: r.Name, Probe: probe, Endpoints: own})
+		choice := regionChoice{Name: r.Name, Endpoints: own}
+		for _, endpoint := range own {
+			choice.Probes = append(choice.Probes, probeURL(endpoint))
+		}
+		choices = append(choices, choice)
 	}
 	return choices
+}
+
+// probeURL turns wss://chat.example.com/v1/ws into https://chat.example.com/readyz/clients.
+func probeURL(endpoint string) string {
+	base := strings.TrimSuffix(strings.TrimSuffix(endpoint, transport.WebSocketPath), "/")
+	return "http" + strings.TrimPrefix(base, "ws") + "/readyz/clients"
 }

@@ -40,7 +40,7 @@ func TestPublicPortLeadsClientsToRegions(t *testing.T) {
 
 	us := newHost(t, "us.example.test", "--region", "us").start("--join", eu.run("serve", "invite", "--role", "edge"))
 	us.serves("/v1/endpoints", `200 * {"endpoints":[`+usURL+","+euURL+`],"regions":[`)
-	eu.serves("/v1/endpoints", `{"name":"us","probe":"https://us.example.test:443/readyz/clients","endpoints":[`+usURL+`]}`)
+	eu.serves("/v1/endpoints", `{"name":"us","endpoints":[`+usURL+`],"probes":["https://us.example.test:443/readyz/clients"]}`)
 	eu.serves("/v1/endpoints?region=us", `{"endpoints":[`+usURL+","+euURL+`]}`)
 	us.serves("/readyz/clients", "200 * ok")
 

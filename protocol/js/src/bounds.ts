@@ -4,6 +4,8 @@
 export const maxPending = 4096;
 /** Maximum number of known endpoints; more than federation returns at once. */
 export const maxRoutes = 32;
+/** How often a probe is repeated while its times vary. */
+export const maxProbeRepeats = 12;
 /** Scrolling back stops when a list has this many entries. */
 export const maxEntries = 5000;
 /** After scrolling back, a list starts to shrink to its normal size once this many new messages have arrived. */

@@ -46,6 +46,7 @@ export class Connection implements Link {
     this.tokens = new Tokens(options.token, () => this.time());
     this.dialer = new Dialer(options, {
       newAttempt: () => this.newAttempt(),
+      tick: () => this.tick(),
       open: (session, endpoint) => this.open(session, endpoint),
       timeoutError: ({ endpoint }) =>
         this.tokens.pending

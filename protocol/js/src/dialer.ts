@@ -3,6 +3,8 @@
 import { maxAttempts } from "./bounds.js";
 import { after, backOff, between, type Due, never, now } from "./clock.js";
 import { BarrageError, needsNewToken, warn } from "./errors.js";
+import { firstSuccess } from "./first-success.js";
+import { findNearest } from "./nearest.js";
 import type { Frame } from "./read.js";
 import { configured, discovered, merge } from "./routes.js";
 import type { Session } from "./session.js";
@@ -30,16 +32,18 @@ export interface DialerHost {
   open(session: Session, endpoint: string): Promise<void>;
   /** The error for an attempt that has taken too long. */
   timeoutError(session: Session): BarrageError;
+  /** Has `check` called. */
+  tick(): void;
 }
 
 export class Dialer {
   /** The endpoints in the order to try them. */
   private urls: readonly string[] = [];
-  /** The endpoint that the application prefers. */
+  /** The endpoint that the application prefers, or else one of the nearest region. */
   private preferred?: string;
   /** The region of the preferred endpoint. */
   private homeRegion?: string;
-  /** When to try the preferred endpoint again, while connected to another region. */
+  /** When to try the preferred endpoint again, while connected to another region. 0: it has changed, so try it at once. */
   private homeAt = never;
   /** The newest attempt. It has no endpoint until the token is available. */
   private newest?: Session;
@@ -92,7 +96,7 @@ export class Dialer {
 
     if (session.endpoint === this.preferred) this.homeRegion = region;
     // The jitter spreads out the return of clients that failed over together.
-    this.homeAt = region === this.homeRegion ? never : after(failbackAfter);
+    if (this.homeAt) this.homeAt = after(failbackAfter);
   }
 
   /** The current session has ended. */
@@ -178,6 +182,7 @@ export class Dialer {
   }
 
   private startIfDue(due: Due, current?: Session): void {
+    if (current && current.hello?.region === this.homeRegion) this.homeAt = never;
     if (current && due(this.homeAt)) {
       this.homeAt = after(failbackAfter);
       this.dial(this.preferred);
@@ -233,12 +238,9 @@ export class Dialer {
     const headStart = new Promise((resolve) => {
       if (hasFallback) timer = setTimeout(resolve, attemptDelay);
     });
-    const discovery = discovered(this.options.discover).then((urls) => {
-      this.urls = merge(urls, this.urls);
-    });
 
     try {
-      await Promise.race([discovery, headStart]);
+      await Promise.race([this.discover(), headStart]);
     } catch (thrown) {
       const error = thrown as BarrageError;
       if (!hasFallback) throw error;
@@ -248,6 +250,23 @@ export class Dialer {
 
     if (!this.urls.length)
       throw new BarrageError("bad_endpoint", "No server is configured: set the endpoints or discover option");
+  }
+
+  private async discover(): Promise<void> {
+    const urls = [this.options.discover ?? []].flat().filter(Boolean);
+    if (!urls.length) return;
+
+    const [endpoints, regions] = await firstSuccess(urls, discovered);
+    this.urls = merge(endpoints, this.urls);
+    if (!regions.length) return;
+
+    await findNearest(regions, (nearest, region) => {
+      this.urls = merge(nearest, this.urls);
+      [this.preferred] = this.urls;
+      this.homeRegion = region;
+      this.homeAt = 0;
+      this.host.tick();
+    });
   }
 
   /** The timeout grows with each failure, up to twice its base, for slow networks. */

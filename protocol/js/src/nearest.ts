@@ -1,51 +1,66 @@
 // Finds the nearest of the regions that discovery offers, by timing requests to each.
+import { maxProbeRepeats } from "./bounds.js";
 import { now } from "./clock.js";
-import { maxProbeTime, probeSetupTime } from "./times.js";
+import { firstSuccess } from "./first-success.js";
+import { globals } from "./globals.js";
+import { maxProbeWait, minProbeGain, probeSetupTime, probeTimeout } from "./times.js";
 
 export interface RegionChoice {
-  /** Responds with 200 while the region accepts clients. */
-  probe: string;
+  name: string;
   endpoints: string[];
+  /** For each endpoint, a URL that responds with 200 while it accepts clients. */
+  probes: string[];
 }
 
 /** A new connection and two requests take this many round trips. */
-const roundTripsPerProbe = 4;
+const roundTripsToCompare = 4;
 
-/** Times the second request, because the page may already have a connection to one region, but not to the others. */
-async function roundTrip(url: string, signal?: AbortSignal): Promise<number> {
-  let duration = 0;
-  // After the last request, the server closes the connection.
-  for (const query of ["", "?last"]) {
-    const start = now();
-    const response = await fetch(url + query, { signal });
-    await response.text(); // frees the connection
-    if (!response.ok) throw new Error(`${url} accepts no clients`);
-    duration = now() - start;
-  }
-  return duration;
-}
-
-/** Returns the endpoints of the nearest region that accepts clients, or none if no region responds in time. */
-export async function nearest(regions: readonly RegionChoice[]): Promise<string[]> {
+/**
+ * Calls `found` for each region that is nearer than all before it, with the endpoint that has responded first in the list. Resolves
+ * when a client should wait no longer. On a slow link or device, that is before the last call.
+ */
+export function findNearest(
+  regions: readonly RegionChoice[],
+  found: (endpoints: string[], region: string) => void,
+): Promise<void> {
   const start = now();
-  const probes = typeof AbortController === "function" ? new AbortController() : undefined;
-  const timers: ReturnType<typeof setTimeout>[] = [];
-  let best = { duration: Infinity, endpoints: [] as string[] };
+  let timeToBeat = Infinity;
+  let failedRegions = 0;
 
-  await new Promise((finish) => {
-    const finishAfter = (time: number) => timers.push(setTimeout(finish, start + time - now()));
-    finishAfter(maxProbeTime);
+  return new Promise((finish) => {
+    const finishAfter = (time: number) => setTimeout(finish, start + time - now());
+    finishAfter(maxProbeWait);
 
-    const measure = async ({ probe, endpoints }: RegionChoice) => {
-      const duration = await roundTrip(probe, probes?.signal);
-      if (duration < best.duration) best = { duration, endpoints };
-      // A nearer region would have finished by then, so do not wait for far or dead ones.
-      finishAfter(probeSetupTime + roundTripsPerProbe * duration);
-    };
-    Promise.all(regions.map((region) => measure(region).catch(() => {}))).then(finish);
+    for (const { name, endpoints, probes } of regions) {
+      const measure = async (index: number, query = "") => {
+        const sentAt = now();
+        const response = await fetch(probes[index] + query, { signal: globals().AbortSignal?.timeout?.(probeTimeout) });
+        await response.text(); // frees the connection
+        if (!response.ok) throw response;
+
+        const duration = now() - sentAt;
+        if (duration < timeToBeat) {
+          timeToBeat = duration - minProbeGain;
+          found([endpoints[index] as string, ...endpoints], name);
+          // A nearer region would have shown by then, so do not wait for far or dead ones.
+          finishAfter(Math.min(probeSetupTime + roundTripsToCompare * duration, maxProbeWait));
+        }
+        return duration;
+      };
+
+      // A new connection and a busy CPU only add time, so repeat the request until another one confirms the fastest.
+      const confirm = async (index: number, fastest: number) => {
+        for (let i = 0; i < maxProbeRepeats; i++) {
+          const duration = await measure(index);
+          if (Math.abs(duration - fastest) < minProbeGain) break;
+          fastest = Math.min(duration, fastest);
+        }
+        await measure(index, "?last"); // the server closes the connection
+      };
+
+      firstSuccess(probes, async (_, index) => {
+        confirm(index, await measure(index)).catch(() => {});
+      }).catch(() => ++failedRegions === regions.length && finish());
+    }
   });
-
-  probes?.abort();
-  for (const timer of timers) clearTimeout(timer);
-  return best.endpoints;
 }

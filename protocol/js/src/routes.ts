@@ -2,7 +2,7 @@
 import { maxRoutes } from "./bounds.js";
 import { BarrageError, temporary } from "./errors.js";
 import { globals } from "./globals.js";
-import { nearest } from "./nearest.js";
+import type { RegionChoice } from "./nearest.js";
 import type { ClientOptions } from "./types.js";
 
 /** Expands a configured endpoint, which may be just a path or just an origin, to a WebSocket URL. */
@@ -20,9 +20,8 @@ export function merge(endpoints: readonly string[], known: readonly string[]): s
 
 export const configured = ({ endpoints = [] }: ClientOptions) => [endpoints].flat().map(address);
 
-/** Asks discovery, if there is one, for its WebSocket endpoints. If it offers regions, the nearest comes first. */
-export async function discovered(url?: string): Promise<string[]> {
-  if (!url) return [];
+/** Asks discovery for its WebSocket endpoints, and the regions to choose from. */
+export async function discovered(url: string): Promise<[endpoints: string[], regions: RegionChoice[]]> {
   if (typeof fetch !== "function") {
     throw new BarrageError("bad_endpoint", "The discover option needs fetch, which this runtime lacks", {
       hint: "Use only the endpoints option. An edge tells its clients about the other edges.",
@@ -34,7 +33,7 @@ export async function discovered(url?: string): Promise<string[]> {
     const response = await fetch(url);
     const { endpoints, regions } = (await response.json().catch(() => undefined)) ?? {};
     const usable = Array.isArray(endpoints) ? merge(endpoints, []) : [];
-    if (usable.length) return Array.isArray(regions) ? merge(await nearest(regions), usable) : usable;
+    if (usable.length) return [usable, [regions].flat().filter((region) => region?.probes?.length)];
     message = `${url} returned status ${response.status} and no WebSocket endpoints`;
   } catch (error) {
     message = `No response from ${url}: ${error}`;

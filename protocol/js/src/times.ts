@@ -9,8 +9,14 @@ export const connectTimeoutStep = 500;
 export const tokenTimeout = 15_000;
 /** How long discovery or a connection attempt runs before the next endpoint is tried in parallel. */
 export const attemptDelay = 1500;
-/** How long the search for the nearest region may take. It is part of discovery, so it must end within `attemptDelay`. */
-export const maxProbeTime = 1000;
+/** How long a request for discovery or a probe runs before the next machine is asked in parallel. */
+export const nextRequestDelay = 1000;
+/** How long the first connection waits for the search for the nearest region. The search itself goes on. */
+export const maxProbeWait = 1000;
+/** The timeout of one request of that search. */
+export const probeTimeout = 10_000;
+/** How much shorter a region's round trip must be to be worth a move. */
+export const minProbeGain = 10;
 /** What DNS and the CPU may add to the first request to a region. */
 export const probeSetupTime = 100;
 /** How long a handover waits for replies on the old connection. An edge that has lost core never sends them. */

@@ -12,8 +12,8 @@ export interface ClientOptions {
    * served by the edge itself, a path such as `/` also works.
    */
   endpoints?: string | readonly string[];
-  /** The URL for endpoint discovery, such as `https://api.example.com/v1/endpoints`. */
-  discover?: string;
+  /** The URL for endpoint discovery, such as `https://api.example.com/v1/endpoints`. Of several, the first that responds is used. */
+  discover?: string | readonly string[];
   /**
    * The user's token, or a function that fetches one. The function is called before each connection and before the token expires,
    * never concurrently. Throw {@link TokenRefused} if no token is available; any other error is retried.

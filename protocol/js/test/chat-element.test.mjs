@@ -302,3 +302,14 @@ test("the console says why a room cannot be joined", async (t) => {
   assert.match(textOf(chat, "status"), /You do not have access/);
   assert.match(`${warn.mock.calls.map((call) => call.arguments.join(" "))}`, /cannot join lvie:42/);
 });
+
+test("discover takes several URLs", async (t) => {
+  const server = serve(t);
+  t.mock.method(globalThis, "fetch", async (url) => {
+    if (url !== "http://up/v1/endpoints") throw new TypeError("refused");
+    return Response.json({ endpoints: [endpoint] });
+  });
+
+  await mount({ endpoint: undefined, discover: " http://down/v1/endpoints\n http://up/v1/endpoints " });
+  await until(() => sent(server, "join").length > 0);
+});

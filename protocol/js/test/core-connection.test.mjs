@@ -429,34 +429,6 @@ test("a late answer of discovery is used if the configured endpoints fail", asyn
   assert.equal(ada.state.endpoint, us);
 });
 
-// The page's own region is eu, whose connection is already open. A first request to us takes three round trips.
-for (const [name, euTime, usTime, usAccepts, want] of [
-  ["a nearer region wins, although it needs a new connection", 100, 60, true, us],
-  ["a farther region loses", 20, 150, true, eu],
-  ["a drained region is not chosen", 100, 10, false, eu],
-  ["a dead region is not awaited", 20, 60_000, true, eu],
-]) {
-  test(`discovery with regions: ${name}`, async (t) => {
-    const { client, pass } = setup(t);
-    const regions = [
-      { probe: "eu", endpoints: [eu] },
-      { probe: "us", endpoints: [us] },
-    ];
-    const delays = { eu: euTime, "eu?last": euTime, us: 3 * usTime, "us?last": usTime };
-    t.mock.method(globalThis, "fetch", async (url) => {
-      if (!delays[url]) return { json: async () => ({ endpoints: [eu, us], regions }) };
-      await new Promise((resolve) => setTimeout(resolve, delays[url]));
-      return { ok: url.startsWith("eu") || usAccepts, text: async () => "" };
-    });
-
-    const ada = client("ada", { endpoints: eu, discover: "https://eu/v1/endpoints" });
-    ada.room("lobby");
-    await pass(400, 10);
-
-    assert.equal(ada.state.endpoint, want);
-  });
-}
-
 test("discovery provides the endpoints, and may fail", async (t) => {
   const { client, pass } = setup(t);
   let answer = async () => {

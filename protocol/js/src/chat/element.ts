@@ -36,7 +36,7 @@ export class BarrageChat extends Base {
   declare room?: string;
   /** Edge URLs in order of preference, separated by spaces. */
   declare endpoint?: string;
-  /** The URL of discovery, which leads to the nearest region. `endpoint` is used if it fails. */
+  /** URLs of discovery, separated by spaces. It leads to the nearest region. `endpoint` is used if it fails. */
   declare discover?: string;
   declare theme?: "light" | "dark";
   declare tokenUrl?: string;
@@ -256,7 +256,11 @@ export class BarrageChat extends Base {
       return undefined;
     }
 
-    const options = { endpoints: endpoint?.split(/\s+/), discover, token: typeof token === "string" ? token : this.getToken };
+    const options = {
+      endpoints: endpoint?.split(/\s+/),
+      discover: discover?.split(/\s+/),
+      token: typeof token === "string" ? token : this.getToken,
+    };
     this.ownClient ??= { client: createClient(options), source };
     return this.ownClient.client;
   }
