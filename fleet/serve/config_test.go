@@ -33,6 +33,22 @@ func TestDefaultsAreSafeOnAPublicAddress(t *testing.T) {
 	}
 }
 
+func TestLocalProxyStaysTrustedBehindACDN(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--tls proxy": "127.0.0.0/8 ::1/128",
+		"--tls proxy --proxy-trusted 192.0.2.0/24":                  "192.0.2.0/24 127.0.0.0/8 ::1/128",
+		"--tls proxy --proxy-trusted 192.0.2.0/24 --proxy-protocol": "192.0.2.0/24",
+		"--proxy-trusted 192.0.2.0/24":                              "192.0.2.0/24",
+	} {
+		p, err := load(t, "--domain chat.example.com "+flags)
+		succeed(t, err)
+
+		if got := strings.Join(p.edge("").Proxy.Trusted, " "); got != want {
+			t.Errorf("%s: got the trusted networks %q, want %q", flags, got, want)
+		}
+	}
+}
+
 func TestInvalidConfiguration(t *testing.T) {
 	for flags, want := range map[string]string{
 		"https://a.example":                        "without a scheme",

@@ -96,8 +96,11 @@ func (p parts) edge(acmeFile string) edgenode.Config {
 	if settings.tlsMode() == tlsACME {
 		edge.Listen.Cert, edge.Listen.Key = acmeFile, acmeFile
 	}
-	if settings.tlsMode() == tlsProxy && len(edge.Proxy.Trusted) == 0 {
-		edge.Proxy.Trusted = []string{"127.0.0.0/8", "::1/128"}
+
+	// The networks of a CDN add to the proxy on this machine. But with proxy.protocol, every trusted peer must send that header.
+	listsAllProxies := edge.Proxy.Protocol && len(edge.Proxy.Trusted) > 0
+	if settings.tlsMode() == tlsProxy && !listsAllProxies {
+		edge.Proxy.Trusted = append(slices.Clip(edge.Proxy.Trusted), "127.0.0.0/8", "::1/128")
 	}
 
 	if !edge.Auth.Configured() {
