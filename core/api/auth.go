@@ -70,6 +70,8 @@ var allowed = map[string][]pki.Role{
 	rpc.Peer_Status_FullMethodName:  {pki.Core},
 	rpc.Peer_Clock_FullMethodName:   {pki.Core},
 
+	rpc.Peer_RelayStatus_FullMethodName: {pki.Core},
+
 	rpc.Operator_ClusterStatus_FullMethodName:    {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_GetNode_FullMethodName:          {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_ListRooms_FullMethodName:        {pki.Operator, pki.Federation, pki.Core},

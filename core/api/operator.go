@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -17,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -74,6 +74,20 @@ func (p peerService) Status(ctx context.Context, _ *rpc.StatusRequest) (*rpc.Nod
 	return p.s.status(), nil
 }
 
+// RelayStatus fetches the status of a third node for the caller.
+func (p peerService) RelayStatus(ctx context.Context, req *rpc.RelayStatusRequest) (*rpc.NodeStatus, error) {
+	node := shards.NodeOf(p.s.shards.State(), req.GetNode())
+	if node == nil || node.GetRemoved() {
+		return nil, status.Errorf(codes.NotFound, "unknown node %.80q", req.GetNode())
+	}
+
+	conn, err := p.s.peers.Conn(node.GetAddress())
+	if err != nil {
+		return nil, err
+	}
+	return rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
+}
+
 // GetNode describes this node.
 func (o operatorService) GetNode(context.Context, *rpc.StatusRequest) (*rpc.NodeStatus, error) {
 	return o.s.status(), nil
@@ -83,7 +97,11 @@ func (o operatorService) GetNode(context.Context, *rpc.StatusRequest) (*rpc.Node
 func (o operatorService) ClusterStatus(ctx context.Context, _ *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
 	out := &rpc.ClusterStatusResponse{}
 	o.s.shards.ViewControl(func(c *control.Control) { out.State = c.State() })
-	out.Nodes, out.Unreachable = o.s.callAll(ctx)
+	own := o.s.status()
+	out.Nodes, out.Unreachable, out.Relayed = o.s.peers.StatusesWithRelays(ctx)
+	out.Nodes = append(out.Nodes, own)
+	survey.SortNodes(out.Nodes)
+
 	now, _ := o.s.shards.Control().Time()
 	out.DrillLeftMs = new(uint32(min(max(rpc.DrillEnd(out.State.GetDrill())-now, 0), math.MaxUint32)))
 	return out, nil
@@ -94,7 +112,7 @@ func (s *Server) callAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreacha
 	own := s.status()
 	nodes, unreachable = s.peers.Statuses(ctx)
 	nodes = append(nodes, own)
-	slices.SortFunc(nodes, func(a, b *rpc.NodeStatus) int { return cmp.Compare(a.GetNode().GetId(), b.GetNode().GetId()) })
+	survey.SortNodes(nodes)
 	return nodes, unreachable
 }
 

@@ -37,10 +37,16 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 		return fmt.Errorf("core node %s is not a member of a cluster yet; its log has the reason", o.Server)
 	}
 
+	badLinks := survey.BadLinks(st)
+	st = survey.WithRelayed(st)
+
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "cluster\t%s\n", st.GetState().GetCluster())
 	fmt.Fprintf(w, "edges\t%d\n", len(st.GetState().GetEdges()))
 	fmt.Fprintf(w, "level\t%s\n", survey.Level(st))
+	for _, text := range badLinks {
+		fmt.Fprintf(w, "problem\t%s\n", text)
+	}
 
 	fmt.Fprintln(w, "\nNODE\tREGION\tADDRESS\tVOTES\tLEADS\tEDGES\tDISK FREE\tVERSION\tPROBLEM")
 	for _, n := range st.GetState().GetNodes() {

@@ -87,10 +87,7 @@ func CallOthers[T any](ctx context.Context, p *Pool, request func(context.Contex
 
 	var mu sync.Mutex // guards the results
 	var wg sync.WaitGroup
-	for _, n := range p.shards.State().GetNodes() {
-		if n.GetRemoved() || n.GetId() == p.shards.Self().GetId() {
-			continue
-		}
+	for _, n := range p.others() {
 		wg.Go(func() {
 			var response T
 			conn, err := p.Conn(n.GetAddress())
@@ -112,6 +109,13 @@ func CallOthers[T any](ctx context.Context, p *Pool, request func(context.Contex
 	wg.Wait()
 	slices.Sort(unreachable)
 	return responses, unreachable
+}
+
+// others returns the members of the cluster, without this node.
+func (p *Pool) others() []*rpc.Node {
+	return slices.DeleteFunc(slices.Clone(p.shards.State().GetNodes()), func(n *rpc.Node) bool {
+		return n.GetRemoved() || n.GetId() == p.shards.Self().GetId()
+	})
 }
 
 // Dial makes a gRPC connection to a core node, which reconnects by itself. A nil dial means TCP.

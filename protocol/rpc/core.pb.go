@@ -6395,6 +6395,7 @@ type ClusterStatusResponse struct {
 	Nodes         []*NodeStatus          `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"` // those that answered
 	Unreachable   []string               `protobuf:"bytes,3,rep,name=unreachable,proto3" json:"unreachable,omitempty"`
 	DrillLeftMs   *uint32                `protobuf:"varint,4,opt,name=drill_left_ms,json=drillLeftMs,proto3,oneof" json:"drill_left_ms,omitempty"` // until state.drill ends; 0: none runs; unset: an older node
+	Relayed       []*RelayedStatus       `protobuf:"bytes,5,rep,name=relayed,proto3" json:"relayed,omitempty"`                                     // of those in unreachable that have responded to another node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6457,6 +6458,118 @@ func (x *ClusterStatusResponse) GetDrillLeftMs() uint32 {
 	return 0
 }
 
+func (x *ClusterStatusResponse) GetRelayed() []*RelayedStatus {
+	if x != nil {
+		return x.Relayed
+	}
+	return nil
+}
+
+type RelayStatusRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayStatusRequest) Reset() {
+	*x = RelayStatusRequest{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayStatusRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayStatusRequest) ProtoMessage() {}
+
+func (x *RelayStatusRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayStatusRequest.ProtoReflect.Descriptor instead.
+func (*RelayStatusRequest) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *RelayStatusRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+// RelayedStatus is the status of a node that runs, behind a link that is slow or cut.
+type RelayedStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Status        *NodeStatus            `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
+	Caller        *Node                  `protobuf:"bytes,2,opt,name=caller,proto3" json:"caller,omitempty"` // got no response from it in time
+	Via           *Node                  `protobuf:"bytes,3,opt,name=via,proto3" json:"via,omitempty"`       // has fetched the status instead
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayedStatus) Reset() {
+	*x = RelayedStatus{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayedStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayedStatus) ProtoMessage() {}
+
+func (x *RelayedStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayedStatus.ProtoReflect.Descriptor instead.
+func (*RelayedStatus) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *RelayedStatus) GetStatus() *NodeStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+func (x *RelayedStatus) GetCaller() *Node {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *RelayedStatus) GetVia() *Node {
+	if x != nil {
+		return x.Via
+	}
+	return nil
+}
+
 type TransferLeaderRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -6467,7 +6580,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6479,7 +6592,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6492,7 +6605,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -6520,7 +6633,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6532,7 +6645,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6545,7 +6658,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -6597,7 +6710,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6609,7 +6722,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6622,7 +6735,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -6769,7 +6882,7 @@ type PlanQuery struct {
 
 func (x *PlanQuery) Reset() {
 	*x = PlanQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +6894,7 @@ func (x *PlanQuery) String() string {
 func (*PlanQuery) ProtoMessage() {}
 
 func (x *PlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +6907,7 @@ func (x *PlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanQuery.ProtoReflect.Descriptor instead.
 func (*PlanQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PlanQuery) GetBefore() *ControlState {
@@ -6820,7 +6933,7 @@ type PolicyVersionsRequest struct {
 
 func (x *PolicyVersionsRequest) Reset() {
 	*x = PolicyVersionsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6832,7 +6945,7 @@ func (x *PolicyVersionsRequest) String() string {
 func (*PolicyVersionsRequest) ProtoMessage() {}
 
 func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6845,7 +6958,7 @@ func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersionsRequest.ProtoReflect.Descriptor instead.
 func (*PolicyVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PolicyVersionsRequest) GetVersion() uint64 {
@@ -6865,7 +6978,7 @@ type PolicyVersions struct {
 
 func (x *PolicyVersions) Reset() {
 	*x = PolicyVersions{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6877,7 +6990,7 @@ func (x *PolicyVersions) String() string {
 func (*PolicyVersions) ProtoMessage() {}
 
 func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6890,7 +7003,7 @@ func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersions.ProtoReflect.Descriptor instead.
 func (*PolicyVersions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PolicyVersions) GetVersions() []*PolicyVersion {
@@ -6917,7 +7030,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6929,7 +7042,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6942,7 +7055,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -6970,7 +7083,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6982,7 +7095,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6995,7 +7108,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -7028,7 +7141,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7040,7 +7153,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7053,7 +7166,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -7580,13 +7693,20 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x10disk_spare_bytes\x187 \x01(\x04H\x01R\x0ediskSpareBytes\x88\x01\x01\x12D\n" +
 	"\x0eknown_problems\x18; \x01(\v2\x1d.barrage.rpc.v1.KnownProblemsR\rknownProblemsB\x11\n" +
 	"\x0f_clock_ahead_msB\x13\n" +
-	"\x11_disk_spare_bytes\"\xda\x01\n" +
+	"\x11_disk_spare_bytes\"\x93\x02\n" +
 	"\x15ClusterStatusResponse\x122\n" +
 	"\x05state\x18\x01 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x120\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.NodeStatusR\x05nodes\x12 \n" +
 	"\vunreachable\x18\x03 \x03(\tR\vunreachable\x12'\n" +
-	"\rdrill_left_ms\x18\x04 \x01(\rH\x00R\vdrillLeftMs\x88\x01\x01B\x10\n" +
-	"\x0e_drill_left_ms\"A\n" +
+	"\rdrill_left_ms\x18\x04 \x01(\rH\x00R\vdrillLeftMs\x88\x01\x01\x127\n" +
+	"\arelayed\x18\x05 \x03(\v2\x1d.barrage.rpc.v1.RelayedStatusR\arelayedB\x10\n" +
+	"\x0e_drill_left_ms\"(\n" +
+	"\x12RelayStatusRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\x99\x01\n" +
+	"\rRelayedStatus\x122\n" +
+	"\x06status\x18\x01 \x01(\v2\x1a.barrage.rpc.v1.NodeStatusR\x06status\x12,\n" +
+	"\x06caller\x18\x02 \x01(\v2\x14.barrage.rpc.v1.NodeR\x06caller\x12&\n" +
+	"\x03via\x18\x03 \x01(\v2\x14.barrage.rpc.v1.NodeR\x03via\"A\n" +
 	"\x15TransferLeaderRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"Z\n" +
@@ -7658,13 +7778,14 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\tReadTrack\x12\x1c.barrage.rpc.v1.TrackRequest\x1a\x19.barrage.rpc.v1.TrackPage\x12S\n" +
 	"\n" +
 	"DeleteRoom\x12!.barrage.rpc.v1.DeleteRoomRequest\x1a\".barrage.rpc.v1.DeleteRoomResponse\x12P\n" +
-	"\tEraseUser\x12 .barrage.rpc.v1.EraseUserRequest\x1a!.barrage.rpc.v1.EraseUserResponse2\xab\v\n" +
+	"\tEraseUser\x12 .barrage.rpc.v1.EraseUserRequest\x1a!.barrage.rpc.v1.EraseUserResponse2\xfa\v\n" +
 	"\x04Peer\x12H\n" +
 	"\x05Relay\x12\x1c.barrage.rpc.v1.RelayRequest\x1a\x1d.barrage.rpc.v1.RelayResponse(\x010\x01\x12A\n" +
 	"\x04Head\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1c.barrage.rpc.v1.HeadResponse\x12H\n" +
 	"\aPropose\x12\x1e.barrage.rpc.v1.ControlCommand\x1a\x1d.barrage.rpc.v1.ControlResult\x12A\n" +
 	"\x04Join\x12\x1b.barrage.rpc.v1.JoinRequest\x1a\x1c.barrage.rpc.v1.JoinResponse\x12C\n" +
-	"\x06Status\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12D\n" +
+	"\x06Status\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12M\n" +
+	"\vRelayStatus\x12\".barrage.rpc.v1.RelayStatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12D\n" +
 	"\x05Clock\x12\x1c.barrage.rpc.v1.ClockRequest\x1a\x1d.barrage.rpc.v1.ClockResponse\x12@\n" +
 	"\fModerateRoom\x12\x18.barrage.rpc.v1.Moderate\x1a\x16.barrage.rpc.v1.Result\x12E\n" +
 	"\tEraseName\x12 .barrage.rpc.v1.EraseNameRequest\x1a\x16.barrage.rpc.v1.Result\x12Q\n" +
@@ -7743,7 +7864,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TrackRequest)(nil),          // 0: barrage.rpc.v1.TrackRequest
 	(*TrackPage)(nil),             // 1: barrage.rpc.v1.TrackPage
@@ -7828,105 +7949,107 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*ShardStatus)(nil),           // 80: barrage.rpc.v1.ShardStatus
 	(*NodeStatus)(nil),            // 81: barrage.rpc.v1.NodeStatus
 	(*ClusterStatusResponse)(nil), // 82: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 83: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 84: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 85: barrage.rpc.v1.RoomDetail
-	(*PlanQuery)(nil),             // 86: barrage.rpc.v1.PlanQuery
-	(*PolicyVersionsRequest)(nil), // 87: barrage.rpc.v1.PolicyVersionsRequest
-	(*PolicyVersions)(nil),        // 88: barrage.rpc.v1.PolicyVersions
-	(*ListRoomsResponse)(nil),     // 89: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 90: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 91: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 92: barrage.rpc.v1.Sanction
-	(*wire.Message)(nil),          // 93: barrage.v1.Message
-	(*RoomSettings)(nil),          // 94: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 95: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 96: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 97: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 98: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 99: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 100: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 101: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 102: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 103: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 104: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 105: barrage.rpc.v1.UserPresence
-	(*wire.Denied)(nil),           // 106: barrage.v1.Denied
-	(*EraseName)(nil),             // 107: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 108: barrage.rpc.v1.BackupRequest
-	(*PolicyEffect)(nil),          // 109: barrage.rpc.v1.PolicyEffect
-	(*Node)(nil),                  // 110: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 111: barrage.rpc.v1.PutFilter
-	(*KnownProblems)(nil),         // 112: barrage.rpc.v1.KnownProblems
-	(*PolicyVersion)(nil),         // 113: barrage.rpc.v1.PolicyVersion
-	(*ControlResult)(nil),         // 114: barrage.rpc.v1.ControlResult
-	(*AuditRecord)(nil),           // 115: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 116: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 117: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 118: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 119: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 120: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 121: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 122: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 123: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 124: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 125: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 126: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 127: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 128: barrage.rpc.v1.RemoveAnnouncement
-	(*ChangeMachine)(nil),         // 129: barrage.rpc.v1.ChangeMachine
-	(*RemoveFilter)(nil),          // 130: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 131: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 132: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 133: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 134: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 135: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 136: barrage.rpc.v1.PutDrill
-	(*DrillReport)(nil),           // 137: barrage.rpc.v1.DrillReport
-	(*LevelDecision)(nil),         // 138: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 139: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 140: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 141: barrage.rpc.v1.Policies
-	(*PolicyPlan)(nil),            // 142: barrage.rpc.v1.PolicyPlan
-	(*Announcements)(nil),         // 143: barrage.rpc.v1.Announcements
-	(*DrillRecords)(nil),          // 144: barrage.rpc.v1.DrillRecords
+	(*RelayStatusRequest)(nil),    // 83: barrage.rpc.v1.RelayStatusRequest
+	(*RelayedStatus)(nil),         // 84: barrage.rpc.v1.RelayedStatus
+	(*TransferLeaderRequest)(nil), // 85: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 86: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 87: barrage.rpc.v1.RoomDetail
+	(*PlanQuery)(nil),             // 88: barrage.rpc.v1.PlanQuery
+	(*PolicyVersionsRequest)(nil), // 89: barrage.rpc.v1.PolicyVersionsRequest
+	(*PolicyVersions)(nil),        // 90: barrage.rpc.v1.PolicyVersions
+	(*ListRoomsResponse)(nil),     // 91: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 92: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 93: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 94: barrage.rpc.v1.Sanction
+	(*wire.Message)(nil),          // 95: barrage.v1.Message
+	(*RoomSettings)(nil),          // 96: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 97: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 98: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 99: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 100: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 101: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 102: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 103: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 104: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 105: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 106: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 107: barrage.rpc.v1.UserPresence
+	(*wire.Denied)(nil),           // 108: barrage.v1.Denied
+	(*EraseName)(nil),             // 109: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 110: barrage.rpc.v1.BackupRequest
+	(*PolicyEffect)(nil),          // 111: barrage.rpc.v1.PolicyEffect
+	(*Node)(nil),                  // 112: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 113: barrage.rpc.v1.PutFilter
+	(*KnownProblems)(nil),         // 114: barrage.rpc.v1.KnownProblems
+	(*PolicyVersion)(nil),         // 115: barrage.rpc.v1.PolicyVersion
+	(*ControlResult)(nil),         // 116: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 117: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 118: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 119: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 120: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 121: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 122: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 123: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 124: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 125: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 126: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 127: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 128: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 129: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 130: barrage.rpc.v1.RemoveAnnouncement
+	(*ChangeMachine)(nil),         // 131: barrage.rpc.v1.ChangeMachine
+	(*RemoveFilter)(nil),          // 132: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 133: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 134: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 135: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 136: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 137: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 138: barrage.rpc.v1.PutDrill
+	(*DrillReport)(nil),           // 139: barrage.rpc.v1.DrillReport
+	(*LevelDecision)(nil),         // 140: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 141: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 142: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 143: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 144: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 145: barrage.rpc.v1.Announcements
+	(*DrillRecords)(nil),          // 146: barrage.rpc.v1.DrillRecords
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	92,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
-	93,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
-	92,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	94,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
+	95,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
+	94,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	3,   // 3: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	94,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	96,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	5,   // 5: barrage.rpc.v1.SettingsResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	3,   // 6: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	95,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	97,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	3,   // 8: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	96,  // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	98,  // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	10,  // 10: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	12,  // 11: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	15,  // 12: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	92,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
+	94,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
 	17,  // 14: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	19,  // 15: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	97,  // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	99,  // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	32,  // 17: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	25,  // 18: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
 	37,  // 19: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
 	35,  // 20: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 21: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	98,  // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	99,  // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	100, // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	101, // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	30,  // 24: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	29,  // 25: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	28,  // 26: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	27,  // 27: barrage.rpc.v1.AttachResponse.drain_quota:type_name -> barrage.rpc.v1.DrainQuota
 	38,  // 28: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	31,  // 29: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	100, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	102, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
 	33,  // 31: barrage.rpc.v1.Proposal.offers:type_name -> barrage.rpc.v1.RoomOffers
-	101, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	103, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
 	34,  // 33: barrage.rpc.v1.ProposalResults.shares:type_name -> barrage.rpc.v1.RoomShare
-	98,  // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	100, // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
 	38,  // 35: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
 	30,  // 36: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
 	40,  // 37: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
@@ -7939,225 +8062,231 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	49,  // 44: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
 	50,  // 45: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
 	52,  // 46: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	102, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	96,  // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	103, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	104, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	98,  // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	105, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 50: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	94,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	104, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	92,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	92,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	96,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	106, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	94,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	94,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
 	48,  // 55: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	105, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	105, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	102, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	96,  // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	103, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	107, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	107, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	104, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	98,  // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	105, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 61: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	94,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	104, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	96,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	106, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
 	51,  // 64: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
-	106, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
-	92,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	108, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
+	94,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 67: barrage.rpc.v1.HistoryPage.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
-	107, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	105, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	92,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	109, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	107, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	94,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 71: barrage.rpc.v1.MembersResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	65,  // 72: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
-	84,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
-	84,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
+	86,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
+	86,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
 	13,  // 75: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
 	67,  // 76: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	108, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
-	86,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
-	85,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	110, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	88,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
+	87,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
 	15,  // 80: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
 	3,   // 81: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
-	109, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	111, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
 	38,  // 83: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	32,  // 84: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	35,  // 85: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 86: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	110, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	98,  // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	101, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	111, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	110, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	112, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	100, // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	103, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	113, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	112, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
 	80,  // 92: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	112, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
-	98,  // 94: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	114, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
+	100, // 94: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
 	81,  // 95: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	102, // 96: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	98,  // 97: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
-	98,  // 98: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
-	113, // 99: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
-	114, // 100: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
-	85,  // 101: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	115, // 102: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	24,  // 103: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	39,  // 104: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	53,  // 105: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	60,  // 106: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	62,  // 107: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	22,  // 108: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	16,  // 109: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 110: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	9,   // 111: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	13,  // 112: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	116, // 113: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	117, // 114: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	2,   // 115: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 116: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 117: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 118: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
-	55,  // 119: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	57,  // 120: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	73,  // 121: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	62,  // 122: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	118, // 123: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	75,  // 124: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	79,  // 125: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	71,  // 126: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	117, // 127: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	58,  // 128: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	16,  // 129: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	21,  // 130: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	9,   // 131: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	69,  // 132: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	119, // 133: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	120, // 134: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	121, // 135: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	122, // 136: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	79,  // 137: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	39,  // 138: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	66,  // 139: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	66,  // 140: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	79,  // 141: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	79,  // 142: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	123, // 143: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	83,  // 144: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	84,  // 145: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	62,  // 146: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	53,  // 147: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	60,  // 148: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	79,  // 149: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	124, // 150: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	124, // 151: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	87,  // 152: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
-	125, // 153: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	126, // 154: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	79,  // 155: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	127, // 156: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	128, // 157: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	90,  // 158: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	117, // 159: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	62,  // 160: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	2,   // 161: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 162: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 163: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	116, // 164: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	57,  // 165: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	55,  // 166: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	78,  // 167: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	129, // 168: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
-	130, // 169: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	131, // 170: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	132, // 171: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	133, // 172: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	134, // 173: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	135, // 174: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	136, // 175: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	137, // 176: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
-	79,  // 177: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
-	138, // 178: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	79,  // 179: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	21,  // 180: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	69,  // 181: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	26,  // 182: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	44,  // 183: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	54,  // 184: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 185: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	63,  // 186: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	23,  // 187: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	16,  // 188: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	20,  // 189: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	11,  // 190: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	14,  // 191: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	114, // 192: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	77,  // 193: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 194: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 195: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	8,   // 196: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 197: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	56,  // 198: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	59,  // 199: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	74,  // 200: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	63,  // 201: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	114, // 202: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	76,  // 203: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	81,  // 204: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	72,  // 205: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	101, // 206: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	101, // 207: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	16,  // 208: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 209: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	11,  // 210: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	70,  // 211: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	139, // 212: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	101, // 213: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	139, // 214: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	139, // 215: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	64,  // 216: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	44,  // 217: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	68,  // 218: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	140, // 219: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	82,  // 220: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	81,  // 221: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	114, // 222: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	114, // 223: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	89,  // 224: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	85,  // 225: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	54,  // 226: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 227: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	141, // 228: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	114, // 229: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	142, // 230: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	88,  // 231: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
-	114, // 232: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	114, // 233: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	143, // 234: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	114, // 235: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	114, // 236: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	91,  // 237: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	77,  // 238: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	96,  // 239: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	7,   // 240: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
-	4,   // 241: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 242: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	114, // 243: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	59,  // 244: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	56,  // 245: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	114, // 246: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	114, // 247: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
-	114, // 248: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	114, // 249: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	114, // 250: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	114, // 251: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	114, // 252: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	114, // 253: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	114, // 254: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	114, // 255: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
-	144, // 256: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
-	114, // 257: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	16,  // 258: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 259: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	70,  // 260: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	182, // [182:261] is the sub-list for method output_type
-	103, // [103:182] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	84,  // 96: barrage.rpc.v1.ClusterStatusResponse.relayed:type_name -> barrage.rpc.v1.RelayedStatus
+	81,  // 97: barrage.rpc.v1.RelayedStatus.status:type_name -> barrage.rpc.v1.NodeStatus
+	112, // 98: barrage.rpc.v1.RelayedStatus.caller:type_name -> barrage.rpc.v1.Node
+	112, // 99: barrage.rpc.v1.RelayedStatus.via:type_name -> barrage.rpc.v1.Node
+	104, // 100: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	100, // 101: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
+	100, // 102: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
+	115, // 103: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
+	116, // 104: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
+	87,  // 105: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	117, // 106: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	24,  // 107: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	39,  // 108: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	53,  // 109: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 110: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	62,  // 111: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	22,  // 112: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	16,  // 113: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 114: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	9,   // 115: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	13,  // 116: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	118, // 117: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	119, // 118: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	2,   // 119: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 120: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 121: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 122: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
+	55,  // 123: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	57,  // 124: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	73,  // 125: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	62,  // 126: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	120, // 127: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	75,  // 128: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	79,  // 129: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	83,  // 130: barrage.rpc.v1.Peer.RelayStatus:input_type -> barrage.rpc.v1.RelayStatusRequest
+	71,  // 131: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	119, // 132: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	58,  // 133: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	16,  // 134: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	21,  // 135: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	9,   // 136: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	69,  // 137: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	121, // 138: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	122, // 139: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	123, // 140: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	124, // 141: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	79,  // 142: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	39,  // 143: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	66,  // 144: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	66,  // 145: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	79,  // 146: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	79,  // 147: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	125, // 148: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	85,  // 149: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	86,  // 150: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	62,  // 151: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	53,  // 152: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 153: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	79,  // 154: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	126, // 155: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	126, // 156: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	89,  // 157: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
+	127, // 158: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	128, // 159: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	79,  // 160: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	129, // 161: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	130, // 162: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	92,  // 163: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	119, // 164: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	62,  // 165: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	2,   // 166: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 167: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 168: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	118, // 169: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	57,  // 170: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	55,  // 171: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	78,  // 172: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	131, // 173: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
+	132, // 174: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	133, // 175: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	134, // 176: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	135, // 177: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	136, // 178: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	137, // 179: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	138, // 180: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	139, // 181: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
+	79,  // 182: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
+	140, // 183: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	79,  // 184: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	21,  // 185: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	69,  // 186: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	26,  // 187: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	44,  // 188: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	54,  // 189: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 190: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	63,  // 191: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	23,  // 192: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	16,  // 193: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	20,  // 194: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	11,  // 195: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	14,  // 196: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	116, // 197: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	77,  // 198: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 199: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 200: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	8,   // 201: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 202: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	56,  // 203: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	59,  // 204: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	74,  // 205: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	63,  // 206: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	116, // 207: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	76,  // 208: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	81,  // 209: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	81,  // 210: barrage.rpc.v1.Peer.RelayStatus:output_type -> barrage.rpc.v1.NodeStatus
+	72,  // 211: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	103, // 212: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	103, // 213: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	16,  // 214: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 215: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	11,  // 216: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	70,  // 217: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	141, // 218: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	103, // 219: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	141, // 220: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	141, // 221: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	64,  // 222: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	44,  // 223: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	68,  // 224: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	142, // 225: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	82,  // 226: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	81,  // 227: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	116, // 228: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	116, // 229: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	91,  // 230: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	87,  // 231: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	54,  // 232: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 233: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	143, // 234: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	116, // 235: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	144, // 236: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	90,  // 237: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	116, // 238: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	116, // 239: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	145, // 240: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	116, // 241: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	116, // 242: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 243: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	77,  // 244: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	98,  // 245: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	7,   // 246: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
+	4,   // 247: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 248: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	116, // 249: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	59,  // 250: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	56,  // 251: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	116, // 252: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	116, // 253: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
+	116, // 254: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	116, // 255: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	116, // 256: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	116, // 257: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	116, // 258: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	116, // 259: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	116, // 260: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	116, // 261: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
+	146, // 262: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
+	116, // 263: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	16,  // 264: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 265: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	70,  // 266: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	187, // [187:267] is the sub-list for method output_type
+	107, // [107:187] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -8215,14 +8344,14 @@ func file_protocol_rpc_core_proto_init() {
 	}
 	file_protocol_rpc_core_proto_msgTypes[81].OneofWrappers = []any{}
 	file_protocol_rpc_core_proto_msgTypes[82].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[87].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[89].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   92,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

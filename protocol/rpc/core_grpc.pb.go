@@ -820,6 +820,7 @@ const (
 	Peer_Propose_FullMethodName         = "/barrage.rpc.v1.Peer/Propose"
 	Peer_Join_FullMethodName            = "/barrage.rpc.v1.Peer/Join"
 	Peer_Status_FullMethodName          = "/barrage.rpc.v1.Peer/Status"
+	Peer_RelayStatus_FullMethodName     = "/barrage.rpc.v1.Peer/RelayStatus"
 	Peer_Clock_FullMethodName           = "/barrage.rpc.v1.Peer/Clock"
 	Peer_ModerateRoom_FullMethodName    = "/barrage.rpc.v1.Peer/ModerateRoom"
 	Peer_EraseName_FullMethodName       = "/barrage.rpc.v1.Peer/EraseName"
@@ -853,6 +854,8 @@ type PeerClient interface {
 	// of control answers; others name it.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*NodeStatus, error)
+	// RelayStatus fetches the status of a third node, which does not respond to the caller.
+	RelayStatus(ctx context.Context, in *RelayStatusRequest, opts ...grpc.CallOption) (*NodeStatus, error)
 	// Clock says what time it is for this node.
 	Clock(ctx context.Context, in *ClockRequest, opts ...grpc.CallOption) (*ClockResponse, error)
 	// ModerateRoom is for the room's leader only.
@@ -942,6 +945,16 @@ func (c *peerClient) Status(ctx context.Context, in *StatusRequest, opts ...grpc
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(NodeStatus)
 	err := c.cc.Invoke(ctx, Peer_Status_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) RelayStatus(ctx context.Context, in *RelayStatusRequest, opts ...grpc.CallOption) (*NodeStatus, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NodeStatus)
+	err := c.cc.Invoke(ctx, Peer_RelayStatus_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1135,6 +1148,8 @@ type PeerServer interface {
 	// of control answers; others name it.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
 	Status(context.Context, *StatusRequest) (*NodeStatus, error)
+	// RelayStatus fetches the status of a third node, which does not respond to the caller.
+	RelayStatus(context.Context, *RelayStatusRequest) (*NodeStatus, error)
 	// Clock says what time it is for this node.
 	Clock(context.Context, *ClockRequest) (*ClockResponse, error)
 	// ModerateRoom is for the room's leader only.
@@ -1191,6 +1206,9 @@ func (UnimplementedPeerServer) Join(context.Context, *JoinRequest) (*JoinRespons
 }
 func (UnimplementedPeerServer) Status(context.Context, *StatusRequest) (*NodeStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
+}
+func (UnimplementedPeerServer) RelayStatus(context.Context, *RelayStatusRequest) (*NodeStatus, error) {
+	return nil, status.Error(codes.Unimplemented, "method RelayStatus not implemented")
 }
 func (UnimplementedPeerServer) Clock(context.Context, *ClockRequest) (*ClockResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Clock not implemented")
@@ -1333,6 +1351,24 @@ func _Peer_Status_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServer).Status(ctx, req.(*StatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_RelayStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RelayStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).RelayStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_RelayStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).RelayStatus(ctx, req.(*RelayStatusRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1604,6 +1640,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Status",
 			Handler:    _Peer_Status_Handler,
+		},
+		{
+			MethodName: "RelayStatus",
+			Handler:    _Peer_RelayStatus_Handler,
 		},
 		{
 			MethodName: "Clock",

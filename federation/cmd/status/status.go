@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -46,7 +47,7 @@ func show(ctx context.Context, c operator.Call, opts *options) error {
 
 	summary := problem.Summarize(st, time.Now())
 	err = c.Print(summary, func(w io.Writer) error {
-		_, err := io.WriteString(w, formatService(summary.Service)+format(st, summary))
+		_, err := io.WriteString(w, formatService(summary.Service)+format(survey.WithRelayed(st), summary))
 		return err
 	})
 	if err == nil && opts.Check && !summary.Healthy() {

@@ -63,7 +63,8 @@ type Summary struct {
 
 // Summarize evaluates the status of a cluster.
 func Summarize(st *rpc.ClusterStatusResponse, now time.Time) Summary {
-	return Summary{Service: experience.OfRegions(st), Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now), Changes: changes(st)}
+	all := survey.WithRelayed(st)
+	return Summary{Service: experience.OfRegions(all), Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now), Changes: changes(all)}
 }
 
 // Healthy reports whether the service of every region is known, and nothing needs an operator.
@@ -75,6 +76,11 @@ func (s Summary) Healthy() bool {
 // List returns the problems of a cluster: first the symptoms, and then their possible causes. The result is never nil.
 func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
+	for _, text := range survey.BadLinks(st) {
+		l.add("", "", ReplicaMissing.Because("%s", text))
+	}
+
+	st = survey.WithRelayed(st)
 	l.addNodes(st)
 	l.blameSlowNodes(st)
 	l.confirmAddresses(st)

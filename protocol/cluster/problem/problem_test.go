@@ -90,6 +90,26 @@ func TestList(t *testing.T) {
 	}
 }
 
+func TestNodeBehindBadLinkIsNotDown(t *testing.T) {
+	// Only n2 hears from the edge, and it has responded through n1.
+	st := cluster("abc", 0)
+	st.Nodes[0].KnownProblems.ReportingEdges = nil
+	st.Nodes[1].KnownProblems.ReportingEdges = nil
+	st.Relayed = []*rpc.RelayedStatus{{Status: st.Nodes[2], Caller: st.State.Nodes[0], Via: st.State.Nodes[1]}}
+	st.Nodes = st.Nodes[:2]
+	st.Unreachable = []string{"n2"}
+
+	summary := Summarize(st, time.Unix(1000, 0))
+
+	want := "the link between the core nodes n0 (a) and n2 (c) is slow or cut: n2 responds to n1, but not to n0 in time"
+	if got := summary.Problems; len(got) != 1 || got[0].String() != want {
+		t.Errorf("got %q, want only %q", got, want)
+	}
+	if want := "perhaps no further loss"; !strings.HasPrefix(summary.Survives, want) {
+		t.Errorf("got %q, want %q", summary.Survives, want)
+	}
+}
+
 func TestLostZoneIsNotALostCluster(t *testing.T) {
 	// Shard 1 spans the regions. Shard 2 was only in the lost one.
 	st := cluster("abc", 1)

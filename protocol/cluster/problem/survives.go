@@ -13,6 +13,17 @@ import (
 // Survives completes the sentence "The cluster survives ...". It describes the weakest shard, and counts only the voters
 // that work now.
 func Survives(st *rpc.ClusterStatusResponse) string {
+	all := survey.WithRelayed(st)
+	text := survivesWithSoundLinks(all)
+
+	// A voter behind a bad link works, but it may be unable to form a quorum with the voters that remain.
+	if _, lost := splitByQuorum(all); len(lost) == 0 && text != survivesWithSoundLinks(st) {
+		return "perhaps no further loss, because a link between core nodes is slow or cut"
+	}
+	return text
+}
+
+func survivesWithSoundLinks(st *rpc.ClusterStatusResponse) string {
 	shards := rpc.AllShards(st.GetState(), st.GetNodes())
 	if st.GetState().GetCluster() == "" || len(shards) == 0 {
 		return "nothing yet: this core node is not a member of a cluster"
