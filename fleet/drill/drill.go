@@ -16,6 +16,9 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	corecmd "github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
@@ -270,7 +273,7 @@ func (d *drill) prepare(ctx context.Context) error {
 
 	clusterStatus, err := d.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
-		return fmt.Errorf("ask core node %s: %w", d.Server, err)
+		return rpc.Explain(err, d.Server)
 	}
 	if err := survey.FitForDrill(clusterStatus); err != nil {
 		return fmt.Errorf("%w; see barrage core status", err)
@@ -344,8 +347,12 @@ func (d *drill) startOutage(ctx context.Context) error {
 	id, err := service.StartDrill(requestCtx, d.rpc, service.Drill{
 		Part: d.part, Name: d.name, Other: d.other, ForMS: uint32(d.For.Milliseconds()), DelayMS: uint32(d.Delay.Milliseconds()), Reason: d.Reason,
 	})
+	if code := status.Code(err); code == codes.DeadlineExceeded || code == codes.Unavailable {
+		// Core may have received the request.
+		return fmt.Errorf("begin the drill: %w. The outage may have begun anyway, and then ends by itself after %s", rpc.Explain(err, d.Server), human.Duration(d.For))
+	}
 	if err != nil {
-		return fmt.Errorf("begin the drill: %w", err)
+		return fmt.Errorf("begin the drill: %w", rpc.Explain(err, d.Server))
 	}
 	d.record.begin(id, time.Now())
 
@@ -372,7 +379,7 @@ func (d *drill) endOutage(ctx context.Context) string {
 
 	if err := service.EndDrill(ctx, d.rpc, service.Drill{Part: d.part, Name: d.name, Other: d.other}); err != nil {
 		left := max(d.timeLeft(), 0).Round(time.Second)
-		return fmt.Sprintf("%s; the outage ends by itself in %s", rpc.Detail(err), human.Duration(left))
+		return fmt.Sprintf("%s; the outage ends by itself in %s", rpc.Explain(err, d.Server), human.Duration(left))
 	}
 	return fmt.Sprintf("the link between %s and %s is restored", operator.Printable(d.name), operator.Printable(d.other))
 }
@@ -394,7 +401,7 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("%w: core node %s still does not respond after %v: %w", ErrMissed, d.Server, human.Duration(returnTimeout), err)
+			return fmt.Errorf("%w: there is still no status after %v: %w", ErrMissed, human.Duration(returnTimeout), rpc.Explain(err, d.Server))
 		}
 		return fmt.Errorf("%w: %s still cannot be reached after %v; see barrage core status", ErrMissed, strings.Join(clusterStatus.GetUnreachable(), ", "), human.Duration(returnTimeout))
 	}

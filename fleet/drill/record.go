@@ -77,6 +77,6 @@ func (d *drill) store(ctx context.Context, account *soak.Report, outcome error) 
 	if err != nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.call.Warnf("the result is not kept for the console: %s", rpc.Detail(err))
+		d.call.Warnf("the result is not kept for the console: %s", rpc.Explain(err, d.Server))
 	}
 }
