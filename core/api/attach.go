@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/core/lane"
 	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -208,7 +209,7 @@ func (s *Server) admit(stream rpc.Core_AttachServer, maxProblems *uint32, region
 	}
 	if first := s.health.Objection(h, *maxProblems, region); first != nil {
 		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
-		return nil, status.Errorf(codes.Unavailable, "core node %s cannot serve shard %d: %s", s.cfg.Self.GetId(), first.GetShard(), first.GetProblem())
+		return nil, status.Errorf(codes.Unavailable, "core node %s cannot serve shard %s: %s", s.cfg.Self.GetId(), survey.ShardName(first.GetShard()), first.GetProblem())
 	}
 
 	// A slow leader has no problem with any shard, while the healthy nodes fall behind it. It must not attract their edges.

@@ -8,6 +8,7 @@ import (
 	"github.com/barrage-im/barrage/core/health"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -19,7 +20,7 @@ func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.Kno
 	for _, shard := range s.shards.Served() {
 		if err := shard.Problem(); err != nil && !seen[kindOf(err)] {
 			seen[kindOf(err)] = true
-			own = append(own, kindOf(err).Because("shard %d: %v", shard.ID(), err))
+			own = append(own, kindOf(err).Because("shard %s: %v", survey.ShardName(shard.ID()), err))
 		}
 	}
 
@@ -79,10 +80,10 @@ func (s *Server) currentWarnings(now time.Time) (all []*rpc.Problem) {
 
 	for _, shard := range s.shards.All() {
 		if why := shard.Abstains(); why != "" && shard.AppliedIndex() > 0 { // an empty replica is being filled
-			all = append(all, problem.ReplicaCannotVote.Because("shard %d: %s", shard.ID(), why))
+			all = append(all, problem.ReplicaCannotVote.Because("shard %s: %s", survey.ShardName(shard.ID()), why))
 		}
 		if shard.Disputed() {
-			all = append(all, problem.ReplicaDiffers.Because("shard %d: the replicas differ, and none has a majority: follow the runbook replica-differs", shard.ID()))
+			all = append(all, problem.ReplicaDiffers.Because("shard %s: the replicas differ, and none has a majority: follow the runbook replica-differs", survey.ShardName(shard.ID())))
 		}
 	}
 	return all

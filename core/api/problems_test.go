@@ -2,7 +2,10 @@ package api
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/core/health"
 	"github.com/barrage-im/barrage/core/replica"
@@ -14,5 +17,18 @@ func TestNodeWithoutLeaderIsNotReportedAsDown(t *testing.T) {
 		if got := kindOf(fmt.Errorf("shard 1: %w", err)); got != problem.CoreHasNoLeader {
 			t.Errorf("%v: got %s, want %s", err, got, problem.CoreHasNoLeader)
 		}
+	}
+}
+
+func TestProblemsNameControlShardAsTablesDo(t *testing.T) {
+	s := startAlone(t, prometheus.NewRegistry())
+	if err := s.node.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	got := s.knownProblems(nil, nil).GetOwn()
+
+	if want := "shard control: "; len(got) == 0 || !strings.HasPrefix(got[0].GetCause(), want) {
+		t.Errorf("got %v, want %q", got, want)
 	}
 }

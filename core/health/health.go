@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -70,7 +71,7 @@ func (m *Monitor) Ready() error {
 	}
 	for _, p := range m.problems() {
 		if !p.limited {
-			return fmt.Errorf("shard %d: %w", p.shard, p.err)
+			return fmt.Errorf("shard %s: %w", survey.ShardName(p.shard), p.err)
 		}
 	}
 	return nil
@@ -83,7 +84,7 @@ func (m *Monitor) unfit() error {
 	}
 	for _, shard := range m.shards.All() {
 		if err := shard.Problem(); errors.Is(err, replica.ErrDiffers) {
-			return fmt.Errorf("shard %d: %w", shard.ID(), err)
+			return fmt.Errorf("shard %s: %w", survey.ShardName(shard.ID()), err)
 		}
 	}
 	return nil

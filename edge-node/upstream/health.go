@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -49,7 +50,7 @@ type problem struct {
 func (p problem) affectsClients() bool { return p.shard != controlShard && !p.limited }
 
 func (p problem) errorAt(node string) error {
-	return fmt.Errorf("core node %s cannot serve shard %d: %s", node, p.shard, p.text)
+	return fmt.Errorf("core node %s cannot serve shard %s: %s", node, survey.ShardName(p.shard), p.text)
 }
 
 // A verdict is the edge's opinion of its core node.

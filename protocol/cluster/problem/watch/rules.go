@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 )
 
 // A Rule is the counterpart of an alert for one process. It looks at the last minute only, so a problem appears and
@@ -42,6 +43,8 @@ func (r Rule) causes(w window) (causes []string) {
 		case !r.when(all):
 		case r.by == "":
 			causes = append(causes, r.cause)
+		case r.by == "shard" && group == "0":
+			causes = append(causes, fmt.Sprintf(r.cause, survey.ShardName(0)))
 		default:
 			causes = append(causes, fmt.Sprintf(r.cause, group))
 		}

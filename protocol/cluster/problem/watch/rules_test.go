@@ -164,6 +164,14 @@ func TestEachRuleFiresAndStaysQuiet(t *testing.T) {
 	}
 }
 
+func TestCauseNamesControlShard(t *testing.T) {
+	got := monitorWith(t, "replica_log_overruns_total shard=0 adds 1").Problems()
+
+	if want := "entries of shard control "; len(got) != 1 || !strings.Contains(got[0].GetCause(), want) {
+		t.Errorf("got %v, want %q", got, want)
+	}
+}
+
 // monitorWith returns a monitor that has seen the readings for longer than any rule waits.
 func monitorWith(t *testing.T, readings string) *Monitor {
 	t.Helper()
