@@ -76,6 +76,7 @@ type clientListener struct {
 
 // A port is one key of Listen.
 type port struct {
+	flag    string // that sets the address
 	address string
 	schemes []string // of the transports that it serves
 	// listen opens a port that has its own listener in package transport; nil: the HTTP server
@@ -86,11 +87,11 @@ type port struct {
 // ports returns the configured ports for clients.
 func (l Listen) ports() []port {
 	return slices.DeleteFunc([]port{
-		{l.HTTP, []string{"ws"}, nil},
-		{l.HTTPS, []string{"wss"}, nil},
-		{l.TCP, []string{"tcp"}, listenWith(transport.ListenTCP)},
-		{l.TCPS, []string{"tcps"}, listenWith(transport.ListenTCP)},
-		{l.QUIC, []string{"quic", "https"}, listenWith(transport.ListenQUIC)},
+		{"--listen-http", l.HTTP, []string{"ws"}, nil},
+		{"--listen-https", l.HTTPS, []string{"wss"}, nil},
+		{"--listen-tcp", l.TCP, []string{"tcp"}, listenWith(transport.ListenTCP)},
+		{"--listen-tcps", l.TCPS, []string{"tcps"}, listenWith(transport.ListenTCP)},
+		{"--listen-quic", l.QUIC, []string{"quic", "https"}, listenWith(transport.ListenQUIC)},
 	}, func(p port) bool { return p.address == "" })
 }
 
@@ -177,13 +178,13 @@ func openListeners(ctx context.Context, cfg Config, opts Options, m *overload.Ma
 	}
 	for _, p := range cfg.Listen.ports() {
 		if err := l.listen(ctx, p); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w; set another address with %s", err, p.flag)
 		}
 	}
 
 	if cfg.Listen.API != "" {
 		if l.api, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen.API); err != nil {
-			return nil, fmt.Errorf("listen for the API: %w", err)
+			return nil, fmt.Errorf("%w; set another address with --listen-api", err)
 		}
 		if l.cert != nil && !cfg.Listen.APIPlain {
 			l.api = tls.NewListener(l.apiGate.Listener(l.api, func() {}), l.httpsConfig())
@@ -202,7 +203,7 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 	if p.listen == nil {
 		ln, err := l.listenTCP(ctx, p, "request")
 		if err != nil {
-			return fmt.Errorf("listen: %w", err)
+			return err
 		}
 		listener.address = ln.Addr().String()
 		listener.web = ln

@@ -180,7 +180,7 @@ func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log 
 
 	ln, err := s.proxies.Listen(ctx, cfg.Listen)
 	if err != nil {
-		return fmt.Errorf("listen: %w", err)
+		return fmt.Errorf("%w; set another address with --listen", err)
 	}
 	s.listener = netutil.LimitListener(ln, maxConns)
 

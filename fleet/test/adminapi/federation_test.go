@@ -480,6 +480,7 @@ func TestBadRequestsGetRemedy(t *testing.T) {
 		"use ALGORITHM":             func(c *federation.Config) { c.Auth.Keys = []string{"x"} },
 		"prefix is only for edges":  func(c *federation.Config) { c.Auth.Keys, c.Auth.Prefix = []string{"HS256:x"}, "a:" },
 		"address already in use":    func(c *federation.Config) { c.Listen = taken.Addr().String() },
+		"address with --listen":     func(c *federation.Config) { c.Listen = taken.Addr().String() },
 		"set the region":            func(c *federation.Config) { c.Region = "" },
 		"set a name for this":       func(c *federation.Config) { c.Name = "" },
 		"set the directory of this": func(c *federation.Config) { c.TLS = "" },
