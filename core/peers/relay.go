@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -43,28 +45,37 @@ func (p *Pool) StatusesWithRelays(ctx context.Context) (nodes []*rpc.NodeStatus,
 	}
 
 	// The nodes of a region share their links, so one relay in each region is enough.
-	var missing []string
+	var missing []*rpc.Node
 	relays := map[string]*rpc.Node{}
 	for _, n := range p.others() {
 		if _, ok := responded.Load(n.GetId()); ok {
 			relays[n.GetRegion()] = n
 		} else {
-			missing = append(missing, n.GetId())
+			missing = append(missing, n)
 		}
 	}
 	fetched := p.relayStatuses(ctx, missing, slices.Collect(maps.Values(relays)))
 
 	<-done
+	var stillUnreachable []string
 	for _, id := range unreachable {
-		if status, ok := fetched[id]; ok {
+		status, ok := fetched[id]
+		if ok && status.GetVia() == nil {
+			nodes = append(nodes, status.GetStatus())
+			continue
+		}
+
+		stillUnreachable = append(stillUnreachable, id)
+		if ok {
 			relayed = append(relayed, status)
 		}
 	}
-	return nodes, unreachable, relayed
+	return nodes, stillUnreachable, relayed
 }
 
 // relayStatuses asks each relay for the status of each node, all at the same time. It returns the statuses by node id.
-func (p *Pool) relayStatuses(ctx context.Context, ids []string, relays []*rpc.Node) map[string]*rpc.RelayedStatus {
+// A status has no Via if the node has turned out to respond directly too.
+func (p *Pool) relayStatuses(ctx context.Context, nodes, relays []*rpc.Node) map[string]*rpc.RelayedStatus {
 	fetched := map[string]*rpc.RelayedStatus{}
 	var mu sync.Mutex // guards fetched
 	var wg sync.WaitGroup
@@ -74,20 +85,40 @@ func (p *Pool) relayStatuses(ctx context.Context, ids []string, relays []*rpc.No
 			continue
 		}
 
-		for _, id := range ids {
+		for _, node := range nodes {
 			wg.Go(func() {
+				id := node.GetId()
 				status, err := rpc.NewPeerClient(conn).RelayStatus(ctx, &rpc.RelayStatusRequest{Node: id})
 				if err != nil || status.GetNode().GetId() != id {
 					return // the node is down, another one has its address, or the relay runs an older version
 				}
 
+				result := &rpc.RelayedStatus{Status: status}
+				if !p.respondsNow(ctx, node) {
+					result.Caller = p.shards.Self()
+					result.Via = relay
+				}
+
 				mu.Lock()
 				defer mu.Unlock()
-				fetched[id] = &rpc.RelayedStatus{Status: status, Caller: p.shards.Self(), Via: relay}
+				fetched[id] = result
 			})
 		}
 	}
 
 	wg.Wait()
 	return fetched
+}
+
+// respondsNow calls a node without the backoff of its connection. If the node has just restarted, calls fail until that backoff
+// ends, although the link is sound.
+func (p *Pool) respondsNow(ctx context.Context, node *rpc.Node) bool {
+	conn, err := p.Conn(node.GetAddress())
+	if err != nil {
+		return false
+	}
+
+	conn.ResetConnectBackoff()
+	status, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{}, grpc.WaitForReady(true))
+	return err == nil && status.GetNode().GetId() == node.GetId()
 }
