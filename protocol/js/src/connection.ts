@@ -117,6 +117,7 @@ export class Connection implements Link {
 
   /** Stops the client until `reconnect`. */
   fail(error: BarrageError): void {
+    if (error.code === "closed") this.dialer.close();
     if (this.endedBy) return;
 
     this.endedBy = error;

@@ -4,6 +4,7 @@ import { maxAttempts } from "./bounds.js";
 import { after, backOff, between, type Due, never, now } from "./clock.js";
 import { BarrageError, needsNewToken, warn } from "./errors.js";
 import { firstSuccess } from "./first-success.js";
+import { globals } from "./globals.js";
 import { findNearest } from "./nearest.js";
 import type { Frame } from "./read.js";
 import { configured, discovered, merge } from "./routes.js";
@@ -59,6 +60,8 @@ export class Dialer {
   /** The backoff after edges that were cut off, and its end. It applies only while there is a session. */
   private searchDelay = minSearchBackoff;
   private searchAt = 0;
+  /** Aborts discovery and the probes. Some runtimes lack AbortController. */
+  private readonly requests = globals().AbortController && new AbortController();
   /** Failures since the last stable connection. */
   failures = 0;
   /** The current session, while attempts are made because it has stalled. */
@@ -151,6 +154,11 @@ export class Dialer {
     this.slower = [];
     this.overtaken = 0;
     for (const attempt of attempts) if (attempt !== except) attempt?.end();
+  }
+
+  /** The client was closed. */
+  close(): void {
+    this.requests?.abort();
   }
 
   /** Makes no attempts until `wake` or `restart`. */
@@ -256,11 +264,15 @@ export class Dialer {
     const urls = [this.options.discover ?? []].flat().filter(Boolean);
     if (!urls.length) return;
 
-    const [endpoints, regions] = await firstSuccess(urls, discovered);
+    const signal = this.requests?.signal;
+    const [endpoints, regions] = await firstSuccess(urls, (url) => discovered(url, signal));
     this.urls = merge(endpoints, this.urls);
-    if (!regions.length) return;
 
-    await findNearest(regions, (nearest, region) => {
+    // Discovery leaves out a region that is drained or down. It stays the home region, so that the client returns with it.
+    const homeIsOut = this.homeRegion && !regions.some(({ name }) => name === this.homeRegion);
+    if (!regions.length || homeIsOut) return;
+
+    await findNearest(regions, signal, (nearest, region) => {
       this.urls = merge(nearest, this.urls);
       [this.preferred] = this.urls;
       this.homeRegion = region;

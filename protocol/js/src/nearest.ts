@@ -21,6 +21,7 @@ const roundTripsToCompare = 4;
  */
 export function findNearest(
   regions: readonly RegionChoice[],
+  closed: AbortSignal | undefined,
   found: (endpoints: string[], region: string) => void,
 ): Promise<void> {
   const start = now();
@@ -28,13 +29,14 @@ export function findNearest(
   let failedRegions = 0;
 
   return new Promise((finish) => {
-    const finishAfter = (time: number) => setTimeout(finish, start + time - now());
+    const finishAfter = (time: number) => setTimeout(finish, Math.max(0, start + time - now()));
     finishAfter(maxProbeWait);
 
     for (const { name, endpoints, probes } of regions) {
       const measure = async (index: number, query = "") => {
         const sentAt = now();
-        const response = await fetch(probes[index] + query, { signal: globals().AbortSignal?.timeout?.(probeTimeout) });
+        const signal = closed && (globals().AbortSignal?.any?.([closed, AbortSignal.timeout(probeTimeout)]) ?? closed);
+        const response = await fetch(probes[index] + query, { signal });
         await response.text(); // frees the connection
         if (!response.ok) throw response;
 

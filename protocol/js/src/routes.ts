@@ -21,7 +21,7 @@ export function merge(endpoints: readonly string[], known: readonly string[]): s
 export const configured = ({ endpoints = [] }: ClientOptions) => [endpoints].flat().map(address);
 
 /** Asks discovery for its WebSocket endpoints, and the regions to choose from. */
-export async function discovered(url: string): Promise<[endpoints: string[], regions: RegionChoice[]]> {
+export async function discovered(url: string, signal?: AbortSignal): Promise<[endpoints: string[], regions: RegionChoice[]]> {
   if (typeof fetch !== "function") {
     throw new BarrageError("bad_endpoint", "The discover option needs fetch, which this runtime lacks", {
       hint: "Use only the endpoints option. An edge tells its clients about the other edges.",
@@ -30,7 +30,7 @@ export async function discovered(url: string): Promise<[endpoints: string[], reg
 
   let message: string;
   try {
-    const response = await fetch(url);
+    const response = await fetch(url, { signal });
     const { endpoints, regions } = (await response.json().catch(() => undefined)) ?? {};
     const usable = Array.isArray(endpoints) ? merge(endpoints, []) : [];
     if (usable.length) return [usable, [regions].flat().filter((region) => region?.probes?.length)];

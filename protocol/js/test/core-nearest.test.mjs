@@ -9,23 +9,34 @@ const regionOf = (host) => host.slice(0, 2);
 
 /**
  * Starts a viewer whose page came from the first machine. `machines` has the round trip time of each host, such as eu1, or else
- * "hangs", "refuses" or "drained". `stall` returns what a busy CPU adds to a host's nth request.
+ * "hangs", "refuses", "drained", or "gone" if discovery does not list it. `stall` returns what a busy CPU adds to a host's nth request.
  */
 function startViewer(t, machines, options = {}, stall = () => 0) {
   const hosts = Object.keys(machines);
   const { client, pass, server } = setup(t, { regions: Object.fromEntries(hosts.map((h) => [endpointOf(h), regionOf(h)])) });
-  const regions = [...new Set(hosts.map(regionOf))].map((name) => {
-    const own = hosts.filter((host) => regionOf(host) === name);
-    return { name, endpoints: own.map(endpointOf), probes: own.map((host) => `http://${host}/readyz/clients`) };
-  });
+  const discovery = () => {
+    const listed = hosts.filter((host) => machines[host] !== "gone");
+    const regions = [...new Set(listed.map(regionOf))].map((name) => {
+      const own = listed.filter((host) => regionOf(host) === name);
+      return { name, endpoints: own.map(endpointOf), probes: own.map((host) => `http://${host}/readyz/clients`) };
+    });
+    return { endpoints: listed.map(endpointOf), regions };
+  };
 
   const requests = [];
   const open = new Set([hosts[0]]);
-  t.mock.method(globalThis, "fetch", async (url) => {
+  const hanging = new Set();
+  t.mock.method(globalThis, "fetch", async (url, { signal } = {}) => {
+    signal?.throwIfAborted();
     const { host, pathname, search } = new URL(url);
     const machine = machines[host];
     requests.push(host);
-    if (machine === "hangs") await new Promise(() => {});
+    if (machine === "hangs") {
+      hanging.add(url);
+      await new Promise((resolve) => signal?.addEventListener("abort", resolve));
+      hanging.delete(url);
+      throw signal.reason;
+    }
     if (machine === "refuses") throw new TypeError("refused");
     if (machine === "drained") return { ok: false, text: async () => "" };
 
@@ -35,7 +46,7 @@ function startViewer(t, machines, options = {}, stall = () => 0) {
 
     if (search === "?last") open.delete(host);
     else if (pathname !== "/v1/endpoints") open.add(host);
-    return { ok: true, text: async () => "ok", json: async () => ({ endpoints: hosts.map(endpointOf), regions }) };
+    return { ok: true, text: async () => "ok", json: async () => discovery() };
   });
 
   const dialled = [];
@@ -43,12 +54,12 @@ function startViewer(t, machines, options = {}, stall = () => 0) {
     construct(Socket, [url, protocol]) {
       const { host } = new URL(url);
       dialled.push(host);
-      return ["hangs", "refuses"].includes(machines[host]) ? { close() {} } : new Socket(url, protocol);
+      return ["hangs", "refuses", "gone"].includes(machines[host]) ? { close() {} } : new Socket(url, protocol);
     },
   });
 
   const viewer = client("ada", { endpoints: endpointOf(hosts[0]), discover: discoveryOf(hosts[0]), WebSocket, ...options });
-  return { viewer, room: viewer.room("lobby"), pass, dialled, requests, open };
+  return { viewer, room: viewer.room("lobby"), pass, server, dialled, requests, hanging, open };
 }
 
 // `onlineBy` is in milliseconds. `want` has every host that the viewer connects to.
@@ -111,6 +122,50 @@ test("probes use one working machine of each region, and leave no connection ope
   await pass(5000, 10);
   assert.deepEqual([...new Set(requests)], ["eu1", "us1"]);
   assert.deepEqual([...open], []);
+});
+
+test("a viewer returns to the nearest region after a long absence of that region", async (t) => {
+  const machines = { eu1: 100, ap1: 200, us1: 20 };
+  const { viewer, pass, server } = startViewer(t, machines);
+  await pass(5000, 10);
+  assert.equal(viewer.state.region, "us");
+
+  machines.us1 = "gone";
+  server.cut();
+  await pass(3_600_000, 10_000);
+  assert.notEqual(viewer.state.region, "us");
+
+  machines.us1 = 20;
+  await pass(700_000, 10_000);
+  assert.equal(viewer.state.region, "us");
+});
+
+for (const [name, machines, options] of [
+  ["probes", { eu1: 100, us1: "hangs", us2: "hangs" }, {}],
+  ["discovery", { eu1: "hangs", us1: 20 }, { discover: ["eu1", "us1"].map(discoveryOf) }],
+]) {
+  test(`close ends the requests of ${name}`, async (t) => {
+    const { viewer, pass, requests, hanging } = startViewer(t, machines, options);
+    await pass(150, 10);
+    const requestsBeforeClose = [...requests];
+
+    viewer.close();
+    await pass(5000, 10);
+    assert.deepEqual([...hanging], []);
+    assert.deepEqual(requests, requestsBeforeClose);
+  });
+}
+
+test("a search that outlasts the wait sets no timer in the past, about which Node warns", async (t) => {
+  const { pass } = startViewer(t, { eu1: 450, us1: 400 });
+  const timers = t.mock.method(globalThis, "setTimeout");
+
+  await pass(5000, 10);
+  timers.mock.restore();
+  assert.deepEqual(
+    timers.mock.calls.map((call) => call.arguments[1]).filter((delay) => delay < 0),
+    [],
+  );
 });
 
 test("an application's own discovery may use the field regions for something else", async (t) => {
