@@ -11,7 +11,7 @@ import (
 var (
 	ErrStopped  = errors.New("this node has stopped voting because its disk was full: free some space, and it restarts by itself")
 	ErrDiffers  = errors.New("this replica's state differs from that of the others: keep its data directory, and follow the runbook replica-differs")
-	ErrNoLeader = errors.New("no leader: too few core nodes reach each other")
+	ErrNoLeader = errors.New("no leader: too few core nodes reach each other, or an election is running")
 	ErrSlowDisk = errors.New("the disk is slow")
 	ErrBehind   = errors.New("this replica is behind its leader")
 )
