@@ -11,7 +11,8 @@ services:
       BARRAGE_TLS: proxy
       # This port is not published, so only the proxy and this machine reach it.
       BARRAGE_LISTEN_HTTP: ":8080"
-      BARRAGE_PROXY_TRUSTED: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7
+      # The proxy below. With a CDN in front, add its networks here.
+      BARRAGE_PROXY_TRUSTED: 172.29.70.100,fd62:6172:7261::100
       # The console has no TLS. It is published only on loopback, for an SSH tunnel.
       BARRAGE_CONSOLE_LISTEN: ":8070"
       BARRAGE_CONSOLE_BEHIND_PROXY: "true"
@@ -28,7 +29,12 @@ services:
 
   proxy:
     image: docker.io/library/caddy:2
-    command: [caddy, reverse-proxy, --from=chat.example.com, "--to=barrage:8080"]
+    command: [caddy, run, --config=/Caddyfile]
+    configs: [Caddyfile]
+    networks:
+      default:
+        ipv4_address: 172.29.70.100
+        ipv6_address: fd62:6172:7261::100
     ports:
       - 80:80
       - 443:443
@@ -36,6 +42,16 @@ services:
     volumes:
       - caddy:/data
     restart: unless-stopped
+
+configs:
+  Caddyfile:
+    content: |
+      chat.example.com {
+        reverse_proxy barrage:8080 {
+          # Append to X-Forwarded-For instead of replacing it, as a CDN in front needs.
+          trusted_proxies 0.0.0.0/0 ::/0
+        }
+      }
 
 networks:
   # Without IPv6, Docker relays the viewers who use it, and they all share one address.

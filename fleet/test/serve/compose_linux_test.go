@@ -42,7 +42,9 @@ func TestServeInContainer(t *testing.T) {
 
 	settings, _, _ := strings.Cut(blocks.Named(t, "serve.yaml"), "backup:")
 	settings += fmt.Sprintf("limits:\n  per_address: %d\n  per_user: 100\n", perAddress)
-	for name, text := range map[string]string{"serve.yaml": settings, "compose.yaml": read(t, examplesDir, "compose/compose.yaml")} {
+	const trusted = "BARRAGE_PROXY_TRUSTED: "
+	composeFile := strings.Replace(read(t, examplesDir, "compose/compose.yaml"), trusted, trusted+cdnAddress+",", 1)
+	for name, text := range map[string]string{"serve.yaml": settings, "compose.yaml": composeFile} {
 		succeed(t, os.WriteFile(filepath.Join(machine.dir, name), []byte(strings.ReplaceAll(text, "chat.example.com", domain)), 0o644))
 	}
 
@@ -202,14 +204,15 @@ func (h *podmanHost) addImage(t *testing.T, name, program, instruction string) {
 	h.run(t, fmt.Sprintf("podman import --change 'ENV PATH=%s' --change '%s' %s %s", filepath.Dir(path), instruction, archive, name))
 }
 
-// wantOwnLimits checks that the server tells viewers apart behind its proxy, over IPv4 and IPv6.
+// wantOwnLimits checks that the server tells viewers apart behind its proxy: over IPv4, over IPv6, and through a CDN.
 func wantOwnLimits(t *testing.T, machine *podmanHost, trust *tls.Config, token string) {
 	const gateway, server = "2001:db8::1", "2001:db8::11"
 	execute(t, "ip", "address", "add", gateway+"/64", "dev", "lan", "nodad")
 	machine.run(t, "ip address add "+server+"/64 dev eth0 nodad; ip route add 2001:db8::/32 via "+gateway)
+	execute(t, "ip", "address", "add", cdnAddress+"/24", "dev", "lan")
 
 	// admits opens a stream of events, which stays open.
-	admits := func(local, remote string) bool {
+	admits := func(local, remote string, forwardedFor ...string) bool {
 		dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
 			from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(local)}}
 			return from.DialContext(ctx, network, net.JoinHostPort(remote, "443"))
@@ -217,6 +220,7 @@ func wantOwnLimits(t *testing.T, machine *podmanHost, trust *tls.Config, token s
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+machine.domain+"/v1/rooms/lobby/events", nil)
 		succeed(t, err)
 		request.Header.Set("Authorization", "Bearer "+token)
+		request.Header["X-Forwarded-For"] = forwardedFor
 
 		response, err := (&http.Transport{TLSClientConfig: trust, DialContext: dial}).RoundTrip(request)
 		succeed(t, err)
@@ -237,11 +241,16 @@ func wantOwnLimits(t *testing.T, machine *podmanHost, trust *tls.Config, token s
 		if !admits(viewer4, machine.domain) || !admits(viewer6, server) {
 			t.Errorf("the viewer at %s or %s was refused", viewer4, viewer6)
 		}
+
+		if viewer := fmt.Sprint("198.51.100.", 1+i); !admits(cdnAddress, machine.domain, viewer) {
+			t.Errorf("the viewer at %s was refused behind the CDN", viewer)
+		}
 	}
 
+	// Only the CDN's header counts.
 	admitted := 1
-	for range perAddress {
-		if admits("192.0.2.100", machine.domain) {
+	for i := range perAddress {
+		if admits("192.0.2.100", machine.domain, fmt.Sprint("203.0.113.", 1+i)) {
 			admitted++
 		}
 	}
