@@ -158,6 +158,27 @@ func TestCompose(t *testing.T) {
 		return nil
 	})
 
+	await.Success(t, "the balancer passes on Server-Sent Events", func() error {
+		reader, err := token("reader")(t.Context())
+		if err != nil {
+			return err
+		}
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, base+"/v1/rooms/lobby/events?token="+reader, nil)
+		if err != nil {
+			return err
+		}
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+
+		if kind := response.Header.Get("Content-Type"); !strings.HasPrefix(kind, "text/event-stream") {
+			return fmt.Errorf("got status %d with %s", response.StatusCode, kind)
+		}
+		return nil
+	})
+
 	const shards = 2 // with the control shard
 	nodes := rig.CLI{Program: rig.Binary(t), Server: c.address("core-2") + ":7000", Dir: filepath.Join(c.dir, "keys", "operator")}
 	await.Success(t, "every shard is on three nodes", func() error {
