@@ -35,13 +35,13 @@ func (g *guard) check(ip netip.Addr, encrypted bool) error {
 	switch scope := dialer.ScopeOf(ip); {
 	case scope == dialer.Loopback:
 		if !g.loopback {
-			return refuse("this machine; for development, set webhooks.loopback of barrage federation")
+			return refuse("this machine; for development, set webhooks.loopback of barrage serve or barrage federation")
 		}
 	case scope == dialer.Special, thisNet.Contains(ip), reserved.Contains(ip):
 		return refuse("not the address of a receiver: it is link-local, multicast, reserved or a metadata service")
 	case scope == dialer.Private, localNAT64.Contains(ip):
 		if !g.private {
-			return refuse("in a private network; to allow these, set webhooks.private of barrage federation")
+			return refuse("in a private network; to allow these, set webhooks.private of barrage serve or barrage federation")
 		}
 	case !encrypted:
 		return refuse("in a public network, where others can read http; use https")

@@ -152,7 +152,7 @@ func (s *Service) checkURL(text string) error {
 	case u.Fragment != "":
 		return bad("leave out the part after #, which is never sent")
 	case u.Scheme == "http" && !s.cfg.Private && !s.cfg.Loopback:
-		return bad("use https; http is for private networks, which the setting webhooks.private of barrage federation allows")
+		return bad("use https; http is for private networks, which the setting webhooks.private of barrage serve or barrage federation allows")
 	}
 
 	host := u.Hostname()

@@ -167,9 +167,9 @@ func TestReceiverNeedsSetting(t *testing.T) {
 		needs string // empty: it is permitted
 	}{
 		{"10.0.0.1", Config{Private: true}, ""},
-		{"10.0.0.1", Config{Loopback: true}, "webhooks.private"},
+		{"10.0.0.1", Config{Loopback: true}, "webhooks.private of barrage serve"},
 		{"127.0.0.1", Config{Loopback: true}, ""},
-		{"127.0.0.1", Config{Private: true}, "webhooks.loopback"},
+		{"127.0.0.1", Config{Private: true}, "webhooks.loopback of barrage serve"},
 	} {
 		bubble(t, func(t *testing.T, n *network) {
 			shop := n.serve(t, c.ip, nil)
