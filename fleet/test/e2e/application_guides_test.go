@@ -111,7 +111,6 @@ func followServerAPI(t *testing.T, r *guideReader) {
 		signIn = `export BOB=$(barrage token sign --user bob --room 'live:*=member')`
 		read   = `curl --no-fail-with-body -H "Authorization: Bearer $BOB" "$API/rooms/live:42/messages"`
 	)
-	r.run(`export TOKEN=$(barrage token sign --user shop --room '*=manage')`)
 
 	// In one script, the token is usually from the same second as the call.
 	r.run(signIn + "\n" + r.take("Sign a user out"))
