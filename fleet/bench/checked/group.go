@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,7 +82,13 @@ func (g *Group) Join(ctx context.Context, configs ...MemberConfig) error {
 			g.Members = append(g.Members, m)
 		}
 	}
-	return errors.Join(errs...)
+
+	// The clients usually fail for the same reason, and a line for each would bury the caller's advice.
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if len(errs) > 0 {
+		return fmt.Errorf("%d of %d clients could not join; the first is %w", len(errs), len(configs), errs[0])
+	}
+	return nil
 }
 
 // Wait reports whether every publish got a result before ctx ended.
