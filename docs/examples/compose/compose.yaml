@@ -31,6 +31,8 @@ services:
     image: docker.io/library/caddy:2
     command: [caddy, run, --config=/Caddyfile]
     configs: [Caddyfile]
+    environment:
+      DOMAIN: chat.example.com
     networks:
       default:
         ipv4_address: 172.29.70.100
@@ -46,7 +48,7 @@ services:
 configs:
   Caddyfile:
     content: |
-      chat.example.com {
+      {$$DOMAIN} {
         reverse_proxy barrage:8080 {
           # Append to X-Forwarded-For instead of replacing it, as a CDN in front needs.
           trusted_proxies 0.0.0.0/0 ::/0
