@@ -32,6 +32,7 @@ services:
     command: [caddy, run, --config=/Caddyfile]
     configs: [Caddyfile]
     environment:
+      # A variable, because some versions of Compose ignore changes to the config below.
       DOMAIN: chat.example.com
     networks:
       default:

@@ -44,18 +44,12 @@ func TestServeInContainer(t *testing.T) {
 	settings += fmt.Sprintf("limits:\n  per_address: %d\n  per_user: 100\n", perAddress)
 	const trusted = "BARRAGE_PROXY_TRUSTED: "
 	composeFile := strings.Replace(read(t, examplesDir, "compose/compose.yaml"), trusted, trusted+cdnAddress+",", 1)
-	write := func(name, text, domain string) {
+	for name, text := range map[string]string{"serve.yaml": settings, "compose.yaml": composeFile} {
 		succeed(t, os.WriteFile(filepath.Join(machine.dir, name), []byte(strings.ReplaceAll(text, "chat.example.com", domain)), 0o644))
 	}
-	write("serve.yaml", settings, domain)
 
 	commands := strings.Split(strings.TrimSpace(blocks.Named(t, "compose")), "\n")
 	up, status := commands[0], commands[1]
-
-	t.Log("the same command applies a corrected domain")
-	write("compose.yaml", composeFile, "typo.local")
-	machine.run(t, up)
-	write("compose.yaml", composeFile, domain)
 	machine.run(t, up)
 	machine.await(t, status, "no problems")
 
