@@ -111,7 +111,7 @@ func freezeRepository(t *testing.T, out string) {
 	gittest.Git(t, w.remote, "tag", "failed", "main")
 
 	w.save(strings.Replace(w.text(), "soak: 50ms", "soak: 10m", 1))
-	roll(good, "1.7.0", "moved to")
+	roll("sha256:"+strings.Repeat("3", 64), "1.7.0", "moved to")
 	roll("sha256:"+strings.Repeat("2", 64), "1.8.0", "moved to")
 	fleet("pause", w.desc, "a match is on", "--repo", w.remote, "--sign", key)
 

@@ -17,7 +17,7 @@ type Build struct {
 }
 
 // Unreleased names the coming version. It is the whole version of a build whose commit is unknown.
-const Unreleased = "v0.5.0-dev"
+const Unreleased = "v0.6.0-dev"
 
 // release is set by the linker (-X) for builds with an explicit version.
 var release string

@@ -9,8 +9,8 @@ package rpc
 // logs, stored state or snapshots that the previous release cannot read, and check
 // replica.Shard.Allows before writing it.
 //
-// Levels 1 to 4 are released, in 0.1.0 to 0.4.0, and nothing may be added to them.
-// A new format needs level 5, and so does any change to what applying a log entry does.
+// Levels 1 to 5 are released, in 0.1.0 to 0.5.0, and nothing may be added to them.
+// A new format needs level 6, and so does any change to what applying a log entry does.
 var levels = [...]string{
 	1: "everything that the first release reads",
 	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; marks on moderators' messages, for samples; the time of the newest message that a room has trimmed; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",

@@ -51,6 +51,45 @@ func populateLevel4(c client) {
 	populateDeleted(c, "deleted:stored")
 }
 
+// populateLevel5 adds the features of 0.5.0 to the store.
+func populateLevel5(c client) {
+	populateModerated(c, "moderated:stored")
+	populateCleared(c, "cleared:stored")
+
+	// The shards store the event user.erased for the webhook.
+	c.run("webhook set accounts --off maintenance --events user.erased,room.cleared", c.edge+"/hook")
+	c.member("leaver").publish("farewell", "erase me too")
+	c.send("POST /v1/users/leaver/erase", `{"reason": "account deleted"}`)
+
+	// Control keeps the key number of a removed webhook.
+	c.run("webhook set retired --off maintenance", c.edge+"/hook")
+	c.run("webhook remove retired")
+
+	c.send("POST /v1/users/spammer/ban", `{"duration_ms": 3600000, "keep_longer": true}`)
+	c.send("POST /v1/users/visitor/ban", `{"duration_ms": 3600000, "reason": "a short ban in all rooms"}`)
+}
+
+// populateModerated writes a reply, a mute that purges, and a shorter mute that keeps the longer one.
+func populateModerated(c client, room string) {
+	path := "/v1/rooms/" + room
+	question := c.member("ann").publish(room, "who won?")
+	c.member("bob").send("POST "+path+"/messages", fmt.Sprintf(`{"text": "we did", "reply_to": %d}`, question))
+
+	c.member("max").publish(room, "purge me")
+	c.send("POST "+path+"/moderation", `{"action": "mute", "user": "max", "duration_ms": 43200000, "purge": true}`)
+	c.send("POST "+path+"/moderation", `{"action": "mute", "user": "max", "duration_ms": 60000, "keep_longer": true}`)
+}
+
+// populateCleared clears a room that has a message, a ban and a setting.
+func populateCleared(c client, room string) {
+	c.publish(room, "before the clear")
+	c.run("room ban " + room + " eve")
+	c.send("PATCH /v1/rooms/"+room+"/settings", `{"words": ["spoiler"]}`)
+
+	c.run("room clear " + room + " --reason raid")
+	c.publish(room, "after the clear")
+}
+
 func populateDeleted(c client, room string) {
 	c.publish(room, "before the deletion")
 	c.run("room delete " + room + " --yes --reason removed")
@@ -62,6 +101,8 @@ func populateTail(c client) {
 	populateChat(c, "live:tail")
 	populateTrack(c, "video:tail")
 	populateDeleted(c, "deleted:tail")
+	populateModerated(c, "moderated:tail")
+	populateCleared(c, "cleared:tail")
 }
 
 func populateChat(c client, room string) {
@@ -102,6 +143,12 @@ func queries() []string {
 	for _, room := range chats {
 		all = append(all, "room audit --room "+room)
 		for _, part := range []string{"messages", "settings", "sanctions", "review", "review?state=decided"} {
+			all = append(all, "GET /v1/rooms/"+room+"/"+part)
+		}
+	}
+	for _, room := range []string{"moderated:stored", "moderated:tail", "cleared:stored", "cleared:tail", "farewell"} {
+		all = append(all, "room history "+room, "room audit --room "+room)
+		for _, part := range []string{"messages", "settings", "sanctions"} {
 			all = append(all, "GET /v1/rooms/"+room+"/"+part)
 		}
 	}

@@ -27,6 +27,7 @@ func freeze(t *testing.T, binary, out string) {
 	c, server := startRelease(t, binary, dir)
 	populate(c, operator)
 	populateLevel4(c)
+	populateLevel5(c)
 	check(t, server.Process.Signal(os.Interrupt))
 	check(t, server.Wait())
 

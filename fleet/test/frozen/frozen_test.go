@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/mod/semver"
+
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -79,11 +81,7 @@ func verify(t *testing.T, release, data string, ignored ...*regexp.Regexp) {
 	want := decode[report](t, text)
 	c := startCluster(t, data, filepath.Join(release, "filter.pub"), time.Since(want.Time))
 	for query, response := range want.Responses {
-		got := c.query(query)
-		if records, ok := got.([]any); ok && query == "room audit" { // this start has appended records
-			got = records[:min(len(records), len(response.([]any)))]
-		}
-		lines := diff(query+" ", got, response)
+		lines := diff(query+" ", repeatQuery(c, query, response), response)
 		for _, pattern := range ignored {
 			lines = slices.DeleteFunc(lines, pattern.MatchString)
 		}
@@ -93,8 +91,11 @@ func verify(t *testing.T, release, data string, ignored ...*regexp.Regexp) {
 	}
 
 	awaitWordList(c)
-	if filepath.Base(release) != "0.3.0" {
+	if isAtLeast(release, "0.4.0") {
 		continueLevel4(c)
+	}
+	if isAtLeast(release, "0.5.0") {
+		continueLevel5(c)
 	}
 	for _, room := range chats {
 		continueChat(c, room)
@@ -105,6 +106,23 @@ func verify(t *testing.T, release, data string, ignored ...*regexp.Regexp) {
 	if seq := c.publish("new", "hello"); seq != 1 {
 		t.Errorf("the first message of a new room has seq %d", seq)
 	}
+}
+
+// repeatQuery returns today's response to a frozen query. This start and its reads have appended
+// audit records, which are left out.
+func repeatQuery(c client, query string, frozen any) any {
+	if !strings.HasPrefix(query, "room audit") {
+		return c.query(query)
+	}
+
+	records, _ := c.query(query + " --limit 1000").([]any)
+	frozenRecords, _ := frozen.([]any)
+	return records[:min(len(records), len(frozenRecords))]
+}
+
+// isAtLeast reports whether the folder belongs to the given release or to a later one.
+func isAtLeast(release, version string) bool {
+	return semver.Compare("v"+filepath.Base(release), "v"+version) >= 0
 }
 
 func awaitWordList(c client) {
@@ -170,4 +188,16 @@ func continueLevel4(c client) {
 	// The same requests succeed where no lock or rank applies.
 	moderator.send("PATCH /v1/rooms/staff:2/settings", `{"slow_mode_ms": 1}`)
 	moderator.send("POST /v1/rooms/staff:1/moderation", `{"action": "retract", "seq": 2}`)
+}
+
+// continueLevel5 checks that what a clear has left, and the mute that was kept, still bind users.
+func continueLevel5(c client) {
+	for _, part := range []string{"stored", "tail"} {
+		c.member("eve").publishFails("cleared:"+part, "hello", "banned")
+		c.member("cat").publishFails("cleared:"+part, "a spoiler", "blocked")
+
+		c.member("max").publishFails("moderated:"+part, "hello", "muted")
+		c.member("fay").send("POST /v1/rooms/moderated:"+part+"/messages", `{"text": "years later", "reply_to": 1}`)
+	}
+	c.member("visitor").publishFails("new", "hello", "banned")
 }

@@ -77,6 +77,7 @@ func freezeMachines(t *testing.T, release program, out string) {
 		drills := string(admin(c).send("GET /v1/drills", ""))
 		return strings.Contains(drills, "practice") && !strings.Contains(drills, `"pending"`)
 	})
+	c.run("serve rotate-key") // it is not finished, so the machines keep two keys
 	stopEdge()
 	stopCore()
 

@@ -3,34 +3,10 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { createServer } from "@barrage-im/client/testing";
-import { Window } from "happy-dom";
+import { document, endpoint, inputOf, mount, page, parts, pressEnter, textOf, type, until } from "./chat-page.mjs";
 import { tool } from "./source.mjs";
 
-const page = new Window({ url: "http://localhost/" });
 after(() => page.happyDOM.close());
-
-const { document } = page;
-const names = ["document", "navigator", "customElements", "sessionStorage", "CSSStyleSheet", "CustomEvent", "ResizeObserver"];
-const classes = ["Element", "HTMLElement", "HTMLInputElement", "HTMLVideoElement", "SVGElement"];
-const globals = {
-  ...Object.fromEntries([...names, ...classes].map((name) => [name, page[name]])),
-  window: page,
-  matchMedia: (query) => page.matchMedia(query),
-  getSelection: () => page.getSelection(),
-  requestAnimationFrame: (call) => page.requestAnimationFrame(call),
-  cancelAnimationFrame: (frame) => page.cancelAnimationFrame(frame),
-};
-for (const [name, value] of Object.entries(globals)) Object.defineProperty(globalThis, name, { value, configurable: true });
-
-await import("@barrage-im/client/chat");
-
-const endpoint = "ws://test/v1/ws";
-
-async function until(holds) {
-  const deadline = Date.now() + 30_000;
-  while (!holds() && Date.now() < deadline) await new Promise((done) => setTimeout(done, 10));
-  assert.ok(holds(), `${holds}\n${document.querySelector("barrage-chat")?.shadowRoot.firstChild.textContent.slice(-300)}`);
-}
 
 function serve(t, options) {
   const server = createServer(options);
@@ -43,25 +19,6 @@ function serve(t, options) {
 }
 
 const sent = (server, command) => server.sent.filter((frame) => frame.command === command).map((frame) => frame.body);
-const parts = (chat, name) => [...chat.shadowRoot.querySelectorAll(`[part~="${name}"]`)];
-const textOf = (chat, name) => `${parts(chat, name).map((part) => part.textContent.trim())}`;
-const inputOf = (chat) => parts(chat, "input")[0];
-
-async function mount(properties) {
-  const chat = Object.assign(document.createElement("barrage-chat"), { endpoint, room: "lobby", token: "ada" }, properties);
-  document.body.append(chat);
-  await until(() => inputOf(chat) && !textOf(chat, "status").includes("Connecting"));
-  return chat;
-}
-
-function type(chat, text) {
-  inputOf(chat).value = text;
-  inputOf(chat).dispatchEvent(new page.Event("input"));
-}
-
-function pressEnter(chat, options) {
-  inputOf(chat).dispatchEvent(new page.KeyboardEvent("keydown", { key: "Enter", ...options }));
-}
 
 test("React's strict mode and new props on each render cost one connection and one join", async (t) => {
   const server = serve(t);

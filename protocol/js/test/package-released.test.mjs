@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { listFile, offered } from "./released.mjs";
+import { chatList, npmList } from "./released.mjs";
 
-test("the package still offers everything that was released", async () => {
+async function assertKept({ file, offered }) {
   const present = new Set(await offered());
-  const released = readFileSync(listFile, "utf8").trim().split("\n");
-  assert.deepEqual(
-    released.filter((line) => !present.has(line)),
-    [],
-    "these lines of docs/released/npm.txt are no longer true",
-  );
-});
+  const released = readFileSync(file, "utf8").trim().split("\n");
+
+  const lost = released.filter((line) => !present.has(line));
+  assert.deepEqual(lost, [], `these lines of ${file.pathname} are no longer true`);
+}
+
+test("the package still offers everything that was released", () => assertKept(npmList));
+
+test("the chat element still offers everything that was released", () => assertKept(chatList));

@@ -1,4 +1,4 @@
 import { writeFileSync } from "node:fs";
-import { listFile, offered } from "./released.mjs";
+import { chatList, npmList } from "./released.mjs";
 
-writeFileSync(listFile, `${(await offered()).join("\n")}\n`);
+for (const { file, offered } of [npmList, chatList]) writeFileSync(file, `${(await offered()).join("\n")}\n`);

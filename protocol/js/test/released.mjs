@@ -1,81 +1,8 @@
-// Lists what the built package offers, one fact a line. `npm run released` writes the list to docs/released/npm.txt.
-import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import { build } from "esbuild";
-import { API, ObjectFlags, SignatureKind, SymbolFlags, TypeFlags } from "typescript/sync";
+// The lists of docs/released that need JavaScript. `npm run released` writes them for a new release.
+import { offeredByChat } from "./released-chat.mjs";
+import { offeredByPackage } from "./released-package.mjs";
 
-const root = new URL("..", import.meta.url);
-const path = (file) => fileURLToPath(new URL(file, root));
+const listFile = (name) => new URL(`../../../docs/released/${name}`, import.meta.url);
 
-export const listFile = path("../../docs/released/npm.txt");
-
-/**
- * Each alternative of a union and each parameter has its own line, so an addition leaves the other lines true.
- * `f(1)` is the first parameter of `f`, `f()` its result, and `?` marks what may be undefined.
- */
-function* describe(checker, name, type, expand) {
-  const inner = (name, type) => describe(checker, name, type, false);
-  if (type.flags & TypeFlags.BooleanLike) yield `${name}: boolean`;
-  else if (type.getAliasSymbol() && !expand) yield `${name}: ${checker.typeToString(type)}`;
-  else if (type.isUnionType()) {
-    const defined = type.getTypes().filter((alternative) => !(alternative.flags & TypeFlags.Undefined));
-    const optional = defined.length < type.getTypes().length;
-    for (const alternative of defined) yield* inner(optional ? `${name}?` : name, alternative);
-  } else if (type.flags & TypeFlags.Object && (expand || type.objectFlags & ObjectFlags.Anonymous)) {
-    for (const kind of [SignatureKind.Call, SignatureKind.Construct]) {
-      for (const signature of checker.getSignaturesOfType(type, kind)) {
-        for (const [i, parameter] of signature.getParameters().entries())
-          yield* inner(`${name}(${i + 1})`, checker.getTypeOfSymbol(parameter));
-        yield* inner(`${name}()`, checker.getReturnTypeOfSignature(signature));
-      }
-    }
-    for (const member of checker.getPropertiesOfType(type)) {
-      const inherited = !member.declarations.some((declaration) => declaration.path.includes("/dist/"));
-      if (!inherited) yield* inner(`${name}.${member.name}`, checker.getTypeOfSymbol(member));
-    }
-  } else yield `${name}: ${checker.typeToString(type)}`;
-}
-
-/** The declared types of what an entry exports. Events and error codes are among their members. */
-function* declared(api, entry, file) {
-  const program = api.createProgram([file], { strict: true, types: [] });
-  const { checker } = program.getProject();
-  for (const exported of checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)))) {
-    const symbol = exported.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
-    if (symbol.flags & SymbolFlags.Type)
-      yield* describe(checker, `${entry} type ${exported.name}`, checker.getDeclaredTypeOfSymbol(symbol), true);
-    if (symbol.flags & SymbolFlags.Value)
-      yield* describe(checker, `${entry} value ${exported.name}`, checker.getTypeOfSymbol(symbol), true);
-  }
-}
-
-/** The values that a module exports. It is not run, since `/react` finds no React here. */
-async function values(file) {
-  const { metafile } = await build({
-    entryPoints: [path(file)],
-    bundle: true,
-    external: ["react"],
-    format: "esm",
-    write: false,
-    metafile: true,
-  });
-  return Object.values(metafile.outputs)[0].exports;
-}
-
-export async function offered() {
-  const { name, exports } = JSON.parse(readFileSync(path("package.json"), "utf8"));
-  const lines = (await values("barrage.js")).map((value) => `/sdk/barrage.js exports ${value}`);
-  const api = new API({ cwd: path(".") });
-  try {
-    for (const [subpath, files] of Object.entries(exports)) {
-      const entry = name + subpath.slice(1);
-      lines.push(`${entry} is an entry`);
-      if (!files.types) continue;
-      for (const value of await values(files.default)) lines.push(`${entry} exports ${value}`);
-      lines.push(...declared(api, entry, path(files.types)));
-    }
-  } finally {
-    api.close();
-  }
-  return [...new Set(lines)].sort();
-}
+export const npmList = { file: listFile("npm.txt"), offered: offeredByPackage };
+export const chatList = { file: listFile("chat.txt"), offered: offeredByChat };
