@@ -19,7 +19,8 @@ var levels = [...]string{
 	5: "edges that report how many clients their CPU time and memory allow; refusals that hold up only their sender; no new rooms or chat while a voter is short of memory; mutes and bans that keep a longer one; a reserve for short bans in all rooms of a pattern; the event user.erased; replies; clearing a room; mutes that purge; a lower retention that applies to idle rooms at once; new keys for webhooks that are added again; deletions that apply once despite retries",
 }
 
-// The levels by feature, for code that checks whether a feature is allowed.
+// The levels by feature, for code that checks whether a feature is allowed. Those of level 6 and
+// later belong in an internal package below this one: see docs/released/README.md.
 const (
 	LevelDay      = 2 // log entries contain the leader's time of day
 	LevelUserIDs  = 2 // policies may name users with new kinds of ids

@@ -36,7 +36,7 @@ var releases = []release{
 	{name: "0.2.0", commit: "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6", level: 2, sdk: "protocol/js/barrage.js", main: "./federation/dev/trial"},
 	{name: "0.3.0", commit: "8ff0775b33f4ed45df21f73f73944e739902db0c", level: 3, sdk: "protocol/js/barrage.js", main: ".", tags: "devonly"},
 	{name: "0.4.0", commit: rig.Release040, level: 4, sdk: "protocol/js/barrage.js", main: ".", tags: "devonly"},
-	{name: "0.5.0", commit: "c73c287526ae525a6c502450293c205d1169ce8e", level: 5, sdk: "protocol/js/barrage.js", main: ".", tags: "devonly"},
+	{name: "0.5.0", commit: rig.Release050, level: 5, sdk: "protocol/js/barrage.js", main: ".", tags: "devonly"},
 }
 
 func (r release) String() string { return r.name }

@@ -22,12 +22,20 @@ func levels(t *testing.T) (lines []string) {
 		}
 	}
 
-	pkg, err := compile(t, rpcPath).Import(rpcPath)
-	check(t, err)
-	for _, name := range pkg.Scope().Names() {
-		c, ok := pkg.Scope().Lookup(name).(*types.Const)
-		if ok && strings.HasPrefix(name, "Level") && name != "Level" {
-			lines = append(lines, fmt.Sprintf("level %s: rpc.%s", c.Val(), name))
+	// The constants of new levels are in packages below rpc, because rpc itself gets no new names.
+	program := compile(t, rpcPath+"/...")
+	for _, p := range program.ours {
+		if !strings.HasPrefix(p.ImportPath, rpcPath) {
+			continue
+		}
+		pkg, err := program.Import(p.ImportPath)
+		check(t, err)
+
+		for _, name := range pkg.Scope().Names() {
+			c, ok := pkg.Scope().Lookup(name).(*types.Const)
+			if ok && strings.HasPrefix(name, "Level") && name != "Level" {
+				lines = append(lines, fmt.Sprintf("level %s: %s.%s", c.Val(), pkg.Name(), name))
+			}
 		}
 	}
 

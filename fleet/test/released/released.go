@@ -36,7 +36,7 @@ func Check(t *testing.T, p Program, write bool) {
 		"configuration": func(t *testing.T) []string { return inYAML.shapes(read(t, "configuration"), candidates) },
 		"dart":          dartAPI,
 		"disk":          p.disk,
-		"go":            goAPI,
+		"go":            goPackages,
 		"http":          p.routes,
 		"json":          func(t *testing.T) []string { return inJSON.shapes(read(t, "json"), candidates) },
 		"levels":        levels,
@@ -92,7 +92,6 @@ func compare(list string, promised, present, corrected []string) (problems []str
 	has := map[string]bool{}
 	for _, line := range present {
 		has[line] = true
-		has[strings.Replace(line, " method ", " method *", 1)] = true // a pointer has the methods of its value
 	}
 
 	var lost []string

@@ -19,8 +19,6 @@ func TestLostLinesAreSeen(t *testing.T) {
 		{"a correction of another list", []string{"NODE"}, nil, []string{"go | NODE"}, "no longer true"},
 		{"a correction of a true line", []string{"NODE"}, []string{"NODE"}, []string{"disk | NODE"}, "corrects nothing"},
 		{"a correction of no line", nil, nil, []string{"disk | NODE"}, "corrects nothing"},
-		{"a method that values have too", []string{"p method *T.M()"}, []string{"p method T.M()"}, nil, ""},
-		{"a method that only pointers have", []string{"p method T.M()"}, []string{"p method *T.M()"}, nil, "no longer true"},
 	} {
 		got := strings.Join(compare("disk", c.promised, c.present, c.corrected), "\n")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {

@@ -11,8 +11,13 @@ import (
 	"testing/fstest"
 )
 
-// Release040 is the commit of release 0.4.0, the first with barrage serve.
-const Release040 = "b5b3e2de744fe320058ed266004f30c2573f3b1d"
+// Commits of releases.
+const (
+	Release040 = "b5b3e2de744fe320058ed266004f30c2573f3b1d" // the first with barrage serve
+	Release050 = "c73c287526ae525a6c502450293c205d1169ce8e"
+
+	LastRelease = Release050
+)
 
 // repositoryRoot is the root of the clone, as the tests in the folders of fleet/test see it.
 const repositoryRoot = "../../.."
@@ -64,14 +69,8 @@ func (p OldProgram) Build() (string, error) {
 
 // checkOut writes the program's source to a folder.
 func (p OldProgram) checkOut(dir string) error {
-	if err := checkInHistory(p.Commit); err != nil {
+	if err := CheckOut(p.Commit, dir); err != nil {
 		return err
-	}
-	index := filepath.Join(dir, ".index") // the repository's own stays as it is
-	for _, args := range [][]string{{"read-tree", p.Commit}, {"checkout-index", "--all", "--prefix=" + dir + "/"}} {
-		if _, err := runGit(index, args...); err != nil {
-			return err
-		}
 	}
 
 	if p.Own != "" {
@@ -87,6 +86,21 @@ func (p OldProgram) checkOut(dir string) error {
 		return err
 	}
 	return os.WriteFile(main, p.Unused.ReplaceAll(text, nil), 0o600)
+}
+
+// CheckOut writes the files of a commit to a folder, whose path must be absolute.
+func CheckOut(commit, dir string) error {
+	if err := checkInHistory(commit); err != nil {
+		return err
+	}
+
+	index := filepath.Join(dir, ".index") // the repository's own stays as it is
+	for _, args := range [][]string{{"read-tree", commit}, {"checkout-index", "--all", "--prefix=" + dir + "/"}} {
+		if _, err := runGit(index, args...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // OldFile returns the text that a file had in a commit.
