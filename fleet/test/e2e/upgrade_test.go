@@ -46,12 +46,26 @@ func TestFullUpgradesAndRollbacks(t *testing.T) {
 	}
 }
 
-// The working tree opens the data of earlier releases, and serves their clients. All nodes are
-// stopped first, so that none can get from another one what it could not read itself.
+// firstFrozen is the index of the first release whose data is in fleet/test/frozen.
+const firstFrozen = 2
+
+// The working tree opens the data of the releases that have no frozen data, and serves their clients.
 func TestUpgradeOfOlderData(t *testing.T) {
 	need.Tier(t, need.Upgrade)
 	t.Parallel()
-	for _, r := range releases[:len(releases)-1] {
+	upgradeAtOnce(t, releases[:firstFrozen])
+}
+
+// The same test for the later releases. In CI, their frozen data and their SDKs take its place.
+func TestFullUpgradeOfFrozenReleases(t *testing.T) {
+	need.Tier(t, need.Full)
+	upgradeAtOnce(t, releases[firstFrozen:len(releases)-1])
+}
+
+// upgradeAtOnce upgrades a cluster of each release. All nodes are stopped first, so that none can get
+// from another one what it could not read itself.
+func upgradeAtOnce(t *testing.T, from []release) {
+	for _, r := range from {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			u := newUpgrade(t, r)
