@@ -29,14 +29,17 @@ export GOTESTSUM
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/gitea/bin:$(CURDIR)/$(TOOLS)/compose/bin
 
 ##@ Every day
-.PHONY: run test test-failed check lint gen help
+.PHONY: run test test-kubernetes test-failed check lint gen help
 
 run: bin/barrage-dev ## build and start a dev server: three regions in one process
 	bin/barrage-dev dev --demo --data .data/dev
 
-test: ## the quick tests, the JavaScript tests, and smoke tests on real processes
-	@$(MAKE) -j2 .npm .test-build
+test: ## the quick tests, the JavaScript tests, and smoke tests on real processes, with the build of make run
+	@$(MAKE) -j2 .npm bin/barrage-dev $(GOTESTSUM)
 	@.ci/steps .quick '.smoke TESTS=' .js .bundles
+
+test-kubernetes: .test-build ## the quick tests that make test leaves out, because they need the Kubernetes libraries
+	.ci/test -quick kubernetes quick -parallel 4
 
 test-failed: ## repeat only what failed in test, lint, test-all or .ci/run
 	@.ci/steps --failed
@@ -58,11 +61,11 @@ gen: .lint-system .npm ## regenerate code from the schemas, and the bundles of t
 help: ## print this list
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' Makefile
 
-##@ What CI runs (PKG=./core/... and TESTS=TestA,TestB limit one tier)
+##@ More tests (PKG=./core/... and TESTS=TestA,TestB limit one tier)
 .PHONY: test-all test-slow test-long test-race test-upgrade test-dart
 
-test-all: ## test, lint, the five below, and two seeds of test-faults
-	@.ci/steps test lint test-slow test-long test-race test-upgrade test-dart .faults
+test-all: ## what CI runs: lint, each test of the tiers from quick to upgrade once, Dart, and two seeds of test-faults
+	@.ci/steps .test-unraced lint .test-rest test-long test-upgrade test-dart .faults
 
 test-slow: RACE ?= auto
 test-slow: .race-system .all-tools ## tests that take seconds, or need root or more programs; RACE=off omits the race detector
@@ -71,7 +74,7 @@ test-slow: .race-system .all-tools ## tests that take seconds, or need root or m
 test-long: .all-tools .npm-apps ## tests that take minutes
 	.ci/test long -count=1 -parallel 3 -timeout 45m
 
-test-race: .race-system .all-tools ## the quick tests, shuffled, under the race detector
+test-race: .race-system .all-tools ## the quick tests of all parts, shuffled, under the race detector
 	.ci/test -race only quick -timeout 20m
 
 test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under load, and roll them back
@@ -205,15 +208,24 @@ release: ## build the archives, image, chart and npm package of VERSION into bin
 	@go run ./fleet/release --version "$(VERSION)" --out bin/release --platforms "$(PLATFORMS)"
 
 # Steps of the targets above.
-.PHONY: .quick .smoke .js .bundles .faults .race-build .lab-lint .lab-programs
+.PHONY: .quick .smoke .test-unraced .test-rest .js .bundles .faults .race-build .lab-lint .lab-programs
 .PHONY: .lint-go .lint-tier .lint-protos .lint-scripts .lint-types .lint-workflows
 
+QUICK ?= dev
 .quick: $(GOTESTSUM)
-	.ci/test quick -parallel 4
+	.ci/test -quick $(QUICK) quick -parallel 4
 
 # These start a binary whose changes go test cannot see, so their results are never reused.
 .smoke: $(GOTESTSUM)
-	PKG= .ci/test smoke -count=1 -parallel 4
+	PKG= .ci/test -quick dev smoke -count=1 -parallel 4
+
+# Together, these two run each quick and slow test once. Those of the servers run under the race
+# detector, where one binary for each package serves both tiers.
+.test-unraced:
+	@$(MAKE) test QUICK=unraced
+
+.test-rest: .race-system .all-tools
+	.ci/test -race auto -quick rest quick,slow -count=1 -parallel 3 -timeout 30m
 
 ifeq ($(shell command -v npm),)
 .js .bundles:
@@ -252,7 +264,7 @@ endif
 
 # CI compiles for the race detector while other tests wait.
 .race-build: .race-system
-	GOGC=400 go run ./fleet/test/tiers -compile -packages "$(or $(PKG),./...)" -race only quick,slow
+	GOGC=400 go run ./fleet/test/tiers -compile -race auto quick,slow
 
 .lab-lint: $(LINT)
 	.ci/lint $(LINT) lab

@@ -16,11 +16,13 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { target: test, cache: test }
-          - { target: test-slow, cache: test-slow }
+          - { target: test, cache: .test-unraced }
+          - { target: test-kubernetes, cache: .test-rest }
+          - { target: test-slow, cache: .test-rest }
+          - { target: test-race, cache: test-race }
           - { target: test-faults, cache: .faults }
           - { target: test-model, cache: test-model }
-          - { target: test-rollouts, cache: test-slow }
+          - { target: test-rollouts, cache: .test-rest }
           - { target: vulncheck, cache: vulncheck }
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -36,7 +38,7 @@ jobs:
         with:
           cache: ${{ matrix.cache }}
       # A job that is run again keeps its number, and so its seeds. The log shows the command.
-      # The race detector changes timing and the socket code, so here the slow tests run without it.
+      # The race detector changes timing and the socket code, so here the quick and slow tests also run without it.
       - name: Run with this night's seeds
         run: |
           first=$((100000 + GITHUB_RUN_NUMBER * 40))

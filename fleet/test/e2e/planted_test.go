@@ -116,7 +116,7 @@ const catchUpTime = 3 * time.Second
 // plantedCluster starts a cluster with a planted bug, or with none if plant is empty.
 func plantedCluster(t *testing.T, plant string) *rig.Cluster {
 	t.Helper()
-	return rig.StartCluster(t, rig.ClusterOptions{Program: rig.Binary(t, "plantedbugs"), Env: []string{"BARRAGE_PLANT=" + plant}})
+	return rig.StartCluster(t, rig.ClusterOptions{Program: rig.Binary(t, "plantedbugs", "devonly"), Env: []string{"BARRAGE_PLANT=" + plant}})
 }
 
 // play runs the script under load. It returns the checker's result, and the readers that did

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -20,7 +21,8 @@ func Binary(t T, tags ...string) string {
 }
 
 // Build returns the path of the working tree's barrage binary. It builds it once for each list of
-// build tags. The binary stays in bin/e2e, so the next run need not link it again.
+// build tags. Without tags, it is the file that make has built, so it need not be linked again:
+// bin/barrage-dev for a test that has the tag devonly, and otherwise bin/barrage.
 func Build(tags ...string) (string, error) {
 	once, _ := builds.LoadOrStore(strings.Join(tags, ","), sync.OnceValues(func() (string, error) { return build(tags) }))
 	return once.(func() (string, error))()
@@ -38,9 +40,16 @@ func build(tags []string) (string, error) {
 	}
 
 	root := strings.TrimSpace(string(out))
-	path := filepath.Join(root, "bin", "e2e", strings.Join(append([]string{"barrage"}, tags...), "-"))
+	name := "barrage"
+	if slices.Contains(ownTags(), "devonly") {
+		name = "barrage-dev"
+	}
+	path := filepath.Join(root, "bin", strings.Join(append([]string{name}, tags...), "-"))
+
 	// With the same tags as the test itself, the build reuses the packages that were compiled for it.
-	all := strings.Join(append(ownTags(), tags...), ",")
+	// The race detector's tag for Pebble changes nothing without cgo, except that the file would be linked again.
+	inherited := slices.DeleteFunc(ownTags(), func(tag string) bool { return tag == "pebblegozstd" })
+	all := strings.Join(append(inherited, tags...), ",")
 	cmd := exec.Command("go", "build", "-C", root, "-ldflags=-w", "-tags="+all, "-o", path, ".") //nolint:noctx // shared by all callers
 
 	// The program ships without cgo. Under the race detector, the build would inherit it, and compile most packages again.

@@ -24,7 +24,6 @@ type batch struct {
 	selection selection
 	race      bool
 	packages  []*pkg
-	tests     []test
 }
 
 func (b *batch) run(ctx context.Context, flags []string, stdout io.Writer, failed *failures) error {
@@ -68,25 +67,58 @@ func (b *batch) testCommand(ctx context.Context, flags []string) *exec.Cmd {
 	}
 	cmd.Env = append(cmd.Environ(), need.TiersVariable+"="+strings.Join(tiers, ","))
 
-	// Quick tests never skip themselves, so only a list of names keeps them out. If all of them run,
-	// the list is omitted, because each new test would change it and invalidate all cached results.
-	runsAllQuick := slices.Contains(b.selection.tiers, need.Quick) && len(b.selection.names) == 0 && b.selection.race != raceAuto
-	if !runsAllQuick {
-		cmd.Args = append(cmd.Args, "-run", "^("+strings.Join(b.testNames(), "|")+")$")
-	}
-
+	cmd.Args = append(cmd.Args, b.filterFlags()...)
 	cmd.Args = append(cmd.Args, flags...)
 	return cmd
 }
+
+// filterFlags returns the flags that keep the unwanted tests from running. It lists as few names as it
+// can, because a change of the list invalidates all cached results.
+func (b *batch) filterFlags() []string {
+	var unwanted []string
+	for _, p := range b.packages {
+		unwanted = append(unwanted, b.unwantedNames(p)...)
+	}
+	wanted := b.testNames()
+
+	switch {
+	case len(unwanted) == 0:
+		return nil
+	case len(unwanted) < len(wanted):
+		return []string{"-skip", anyOf(unwanted)}
+	default:
+		return []string{"-run", anyOf(wanted)}
+	}
+}
+
+// unwantedNames returns the tests of a package that were not selected, but that its binary would run. Only
+// the tests of other tiers skip themselves, and quick ones never do.
+func (b *batch) unwantedNames(p *pkg) (names []string) {
+	selected := b.selection.tests(p, b.race)
+
+	for _, t := range p.tests {
+		isCompiled := (t.inRaceBuild || !b.race) && (t.inDevBuild || !b.selection.quick.usesDevBuild())
+		wouldRun := t.tier == need.Quick || slices.Contains(b.selection.tiers, t.tier)
+		if isCompiled && wouldRun && !slices.Contains(selected, t) {
+			names = append(names, t.Test)
+		}
+	}
+	return names
+}
+
+func anyOf(names []string) string { return "^(" + strings.Join(names, "|") + ")$" }
 
 // goCommand returns a go command for the batch's packages.
 func (b *batch) goCommand(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Stderr = os.Stderr
 
-	if b.race {
+	switch {
+	case b.race:
 		cmd.Args = append(cmd.Args, raceFlags()...)
 		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=1")
+	case b.selection.quick.usesDevBuild():
+		cmd.Args = append(cmd.Args, "-tags=grpcnotrace,"+devTag)
 	}
 
 	for _, p := range b.packages {
@@ -97,10 +129,18 @@ func (b *batch) goCommand(ctx context.Context, args ...string) *exec.Cmd {
 
 func (b *batch) testNames() []string {
 	var names []string
-	for _, t := range b.tests {
+	for _, t := range b.tests() {
 		names = append(names, t.Test)
 	}
 	return names
+}
+
+// tests returns the selected tests of the batch's packages.
+func (b *batch) tests() (selected []test) {
+	for _, p := range b.packages {
+		selected = append(selected, b.selection.tests(p, b.race)...)
+	}
+	return selected
 }
 
 // copyEvents copies and records all events, except those of tests that skip themselves because of their tier.

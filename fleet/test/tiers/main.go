@@ -30,12 +30,14 @@ func main() {
 
 func run(ctx context.Context, args []string, stdout io.Writer) error {
 	race := raceOff
+	quick := shareAll
 	flags := flag.NewFlagSet("tiers", flag.ContinueOnError)
-	flags.Func("race", "auto: use the race detector where it can find something; only: also leave out all other tests", race.set)
+	flags.Func("race", "auto: use the race detector for the servers; only: use it for all parts, and leave out the other tests", race.set)
+	flags.Func("quick", "the share of the quick tests: dev or kubernetes, unraced or rest (default all)", quick.set)
 	patterns := flags.String("packages", "./...", "package patterns, separated by spaces")
 	names := flags.String("tests", "", "names of tests, separated by commas (default all)")
 	list := flags.Bool("list", false, "print the tests with their tiers, and run nothing")
-	compile := flags.Bool("compile", false, "fill the build cache, and run nothing")
+	compile := flags.Bool("compile", false, "fill the build cache for the race detector, and run nothing")
 	noSkips := flags.Bool("no-skips", false, "treat a skipped test as a failure")
 	failuresFile := flags.String("failures", "", "write the make variables that select the failed tests to this `file`")
 	if err := flags.Parse(args); err != nil {
@@ -52,7 +54,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 
 	testNames := strings.FieldsFunc(*names, func(r rune) bool { return r == ',' })
-	p, err := newPlan(packages, selection{tiers: tiers, names: testNames, race: race})
+	p, err := newPlan(packages, selection{tiers: tiers, names: testNames, quick: quick, race: race})
 	if err != nil {
 		return fmt.Errorf("tier %s of %s: %w", flags.Arg(0), *patterns, err)
 	}
@@ -62,7 +64,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 		p.list(stdout)
 		return nil
 	case *compile:
-		return p.compile(ctx)
+		return p.compileForRace(ctx)
 	}
 
 	failed := newFailures(*noSkips)

@@ -45,6 +45,18 @@ func TestRunSelectsByDeclaration(t *testing.T) {
 	}
 }
 
+func TestNamesakeInAnotherPackageDoesNotRun(t *testing.T) {
+	got, err := results(t, "-packages", "./testdata/plain ./testdata/namesake", "slow")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := []string{"pass namesake.TestOtherName", "pass plain.TestSameName", "skip plain.TestMissingProgram"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestQuickCompilesPackagesWithoutTests(t *testing.T) {
 	var out strings.Builder
 	err := run(t.Context(), []string{"-packages", "./testdata/plain ./testdata/broken", "quick"}, &out)
@@ -68,8 +80,8 @@ func TestPlanHasEachTestOnce(t *testing.T) {
 			"quick plain TestLongNames",
 			"slow plain TestSameName",
 			"slow plain TestMissingProgram",
-			"full locks TestCountsAllocations", // the race detector's build lacks its file
-			"quick locks TestSameName race",
+			"quick locks TestSameName", // it is no part of a server
+			"full locks TestCountsAllocations",
 			"long norace TestFails", // alone, after the others
 		},
 	} {

@@ -14,6 +14,7 @@ import (
 type selection struct {
 	tiers []need.TierName
 	names []string // empty: all tests of the tiers
+	quick share
 	race  raceMode
 }
 
@@ -27,33 +28,42 @@ func (s selection) tests(p *pkg, race bool) []test {
 	var selected []test
 	for _, t := range p.tests {
 		named := len(s.names) == 0 || slices.Contains(s.names, t.Test)
-		needsRace := s.race != raceOff && canFindRace(p, t)
-		if named && slices.Contains(s.tiers, t.tier) && needsRace == race {
+		inTier := slices.Contains(s.tiers, t.tier)
+		inShare := t.tier != need.Quick || s.quick.includes(p, t)
+		if named && inTier && inShare && s.race.selects(p, t) == race {
 			selected = append(selected, t)
 		}
 	}
 	return selected
 }
 
+// compiles reports whether a package without tests is compiled too, so that its build errors are found.
+func (s selection) compiles(p *pkg) bool {
+	wantsAllQuick := slices.Contains(s.tiers, need.Quick) && len(s.names) == 0 && s.race != raceOnly
+	return wantsAllQuick && len(p.tests) == 0 && s.quick.includes(p, test{tier: need.Quick, inDevBuild: true})
+}
+
 // A plan is a sequence of runs of go test, in which each selected test occurs once.
 type plan []*batch
 
 func newPlan(packages []*pkg, s selection) (plan, error) {
-	// make test also compiles packages without tests, so that it finds every build error.
-	compileAll := s.race == raceOff && slices.Contains(s.tiers, need.Quick) && len(s.names) == 0
-
 	var shared, alone plan
 	for _, race := range []bool{false, true} {
+		wantedNames := (&batch{selection: s, race: race, packages: packages}).testNames()
+		isWanted := func(name string) bool { return slices.Contains(wantedNames, name) }
+
 		together := &batch{selection: s, race: race}
 		for _, p := range packages {
-			tests := s.tests(p, race)
+			hasTests := len(s.tests(p, race)) > 0
+
+			// go test filters all packages by the same names, so it cannot tell a test from its namesake in another package.
+			hasNamesake := hasTests && slices.ContainsFunc(together.unwantedNames(p), isWanted)
 
 			switch {
-			case len(tests) > 0 && p.alone:
-				alone = append(alone, &batch{selection: s, race: race, packages: []*pkg{p}, tests: tests})
-			case len(tests) > 0, compileAll && !race:
+			case hasTests && p.alone, hasNamesake:
+				alone = append(alone, &batch{selection: s, race: race, packages: []*pkg{p}})
+			case hasTests, !race && s.compiles(p):
 				together.packages = append(together.packages, p)
-				together.tests = append(together.tests, tests...)
 			}
 		}
 
@@ -63,23 +73,28 @@ func newPlan(packages []*pkg, s selection) (plan, error) {
 	}
 
 	p := slices.Concat(shared, alone)
-	return p, p.check(s.names)
+	return p, p.check(s)
 }
 
 // check rejects a selection that would pass because it runs nothing.
-func (p plan) check(names []string) error {
+func (p plan) check(s selection) error {
 	var selected []string
 	for _, b := range p {
 		selected = append(selected, b.testNames()...)
 	}
 
-	for _, name := range names {
+	advice := ""
+	if s.quick.usesDevBuild() {
+		advice = "; make test-kubernetes runs the tests that need the Kubernetes libraries"
+	}
+
+	for _, name := range s.names {
 		if !slices.Contains(selected, name) {
-			return fmt.Errorf("no test is named %s; \"go run ./fleet/test/tiers -list all\" prints the names and tiers", name)
+			return fmt.Errorf("no test is named %s; \"go run ./fleet/test/tiers -list all\" prints the names and tiers%s", name, advice)
 		}
 	}
 	if len(selected) == 0 {
-		return errors.New("no test is selected")
+		return errors.New("no test is selected" + advice)
 	}
 	return nil
 }
@@ -90,15 +105,18 @@ func (p plan) list(stdout io.Writer) {
 		if b.race {
 			suffix = " race"
 		}
-		for _, t := range b.tests {
+		for _, t := range b.tests() {
 			fmt.Fprintln(stdout, t.tier, t.Package, t.Test+suffix)
 		}
 	}
 }
 
-func (p plan) compile(ctx context.Context) (err error) {
+// compileForRace fills the build cache for the batches that use the race detector.
+func (p plan) compileForRace(ctx context.Context) (err error) {
 	for _, b := range p {
-		err = errors.Join(err, b.compile(ctx))
+		if b.race {
+			err = errors.Join(err, b.compile(ctx))
+		}
 	}
 	return err
 }

@@ -2,8 +2,6 @@ package main
 
 import (
 	"errors"
-	"go/build"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,8 +13,8 @@ type raceMode string
 
 const (
 	raceOff  raceMode = "off"
-	raceAuto raceMode = "auto" // those in which it can find something; the others run without it
-	raceOnly raceMode = "only" // the same tests; the others do not run
+	raceAuto raceMode = "auto" // those of the servers in which it can find something; the others run without it
+	raceOnly raceMode = "only" // those of all parts in which it can find something; the others do not run
 )
 
 func (m *raceMode) set(text string) error {
@@ -27,18 +25,25 @@ func (m *raceMode) set(text string) error {
 	return nil
 }
 
-// serverParts are the top-level folders whose slow tests use the race detector too. Those of the
-// other parts mostly compute, render manifests, or run these servers once more.
+// serverParts are the top-level folders of the servers. The tests of the other parts mostly compute,
+// render manifests, or run these servers once more.
 var serverParts = []string{"core", "edge-node", "federation", "protocol"}
 
-// canFindRace reports whether a test is worth running under the race detector.
-func canFindRace(p *pkg, t test) bool {
-	if !p.concurrent || p.noRace || !t.inRaceBuild {
+// selects reports whether a test runs under the race detector in this mode.
+func (m raceMode) selects(p *pkg, t test) bool {
+	canFindRace := p.concurrent && !p.noRace && t.inRaceBuild
+	if m == raceOff || !canFindRace {
 		return false
 	}
 
 	part, _, _ := strings.Cut(strings.TrimPrefix(p.folder, "./"), "/")
-	return t.tier == need.Quick || slices.Contains(serverParts, part)
+	if slices.Contains(serverParts, part) {
+		return true
+	}
+
+	// Edges share their filters between goroutines. The fleet and the predictor are left to
+	// raceOnly, because the Kubernetes libraries would have to be compiled a second time.
+	return t.tier == need.Quick && (part == "filter" || m == raceOnly)
 }
 
 // uninstrumented are the packages that are compiled without the race detector, which makes code ten times slower:
@@ -65,11 +70,4 @@ func raceFlags() []string {
 		flags = append(flags, "-gcflags="+pattern+"=-race=false -dwarf=false")
 	}
 	return flags
-}
-
-// inRaceBuild reports whether a file's build constraints allow the race detector.
-func inRaceBuild(file string) (bool, error) {
-	raceBuild := build.Default
-	raceBuild.BuildTags = []string{"race"}
-	return raceBuild.MatchFile(filepath.Split(file))
 }

@@ -25,7 +25,8 @@ type testID struct{ Package, Test string }
 type test struct {
 	testID
 	tier        need.TierName
-	inRaceBuild bool
+	inRaceBuild bool // the build constraints of its file allow the race detector
+	inDevBuild  bool // they allow devTag
 }
 
 // A pkg is what the source of a package says about its tests.
@@ -36,6 +37,8 @@ type pkg struct {
 	concurrent bool // the package or its tests use goroutines, locks or atomics
 	noRace     bool // a file has noRaceDirective
 	alone      bool // a file has aloneDirective
+
+	needsKubernetes bool // its tests link kubernetesLibraries even with devTag
 }
 
 // A directive begins a comment. The reason follows it.
@@ -57,10 +60,11 @@ func load(ctx context.Context, patterns []string) ([]*pkg, error) {
 	}
 
 	var packages []*pkg
+	known := map[string]bool{}
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var listed struct {
 			ImportPath, Dir                    string
-			Module                             struct{ Path string }
+			Module                             struct{ Path, Dir string }
 			GoFiles, TestGoFiles, XTestGoFiles []string
 		}
 		if err := d.Decode(&listed); err != nil {
@@ -72,6 +76,11 @@ func load(ctx context.Context, patterns []string) ([]*pkg, error) {
 			if err := p.readFile(filepath.Join(listed.Dir, name)); err != nil {
 				return nil, err
 			}
+		}
+
+		imports := importGraph{module: listed.Module.Path, root: listed.Module.Dir, needs: known}
+		if p.needsKubernetes, err = imports.testsNeedKubernetes(listed.Dir); err != nil {
+			return nil, fmt.Errorf("read the imports of %s: %w", p.folder, err)
 		}
 		packages = append(packages, p)
 	}
@@ -93,7 +102,11 @@ func (p *pkg) readFile(name string) error {
 	p.noRace = p.noRace || bytes.Contains(text, []byte("\n"+noRaceDirective))
 	p.alone = p.alone || bytes.Contains(text, []byte("\n"+aloneDirective))
 
-	allowsRace, err := inRaceBuild(name)
+	inRaceBuild, err := withTag("race").MatchFile(filepath.Split(name))
+	if err != nil {
+		return err
+	}
+	inDevBuild, err := withTag(devTag).MatchFile(filepath.Split(name))
 	if err != nil {
 		return err
 	}
@@ -106,7 +119,7 @@ func (p *pkg) readFile(name string) error {
 		}
 		call, tier := declaredTier(f)
 		declarations[call] = true
-		p.tests = append(p.tests, test{testID{p.path, f.Name.Name}, tier, allowsRace})
+		p.tests = append(p.tests, test{testID{p.path, f.Name.Name}, tier, inRaceBuild, inDevBuild})
 	}
 
 	for node := range ast.Preorder(file) {

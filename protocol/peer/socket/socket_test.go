@@ -1,5 +1,7 @@
 package socket_test
 
+//tiers:norace that build lacks the raw system calls, which are what these tests check
+
 import (
 	"errors"
 	"net"

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+// loadSamples reads the sample packages, and puts the one with locks into a server's folder.
+func loadSamples(t *testing.T) []*pkg {
+	packages, err := load(t.Context(), []string{"./testdata/kube", "./testdata/locks", "./testdata/namesake"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	packages[1].folder = "./core/locks"
+	return packages
+}
+
+func TestSharesDivideTheQuickTests(t *testing.T) {
+	packages := loadSamples(t)
+
+	for _, c := range []struct {
+		quick share
+		race  raceMode
+		want  []string
+	}{
+		{shareDev, raceOff, []string{"locks.TestSameName", "namesake.TestSameName"}},
+		{shareKubernetes, raceOff, []string{"kube.TestThroughAnotherPackage", "namesake.TestOnlyInFullBuild"}},
+		{shareUnraced, raceOff, []string{"namesake.TestSameName"}},
+		{shareRest, raceAuto, []string{"kube.TestThroughAnotherPackage", "namesake.TestOnlyInFullBuild", "locks.TestSameName race"}},
+	} {
+		p, err := newPlan(packages, selection{tiers: []need.TierName{need.Quick}, quick: c.quick, race: c.race})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := plannedTests(p); !slices.Equal(got, c.want) {
+			t.Errorf("the share %s has %q, want %q", c.quick, got, c.want)
+		}
+	}
+}
+
+func TestFileCanOptOutOfRaceDetector(t *testing.T) {
+	p, err := newPlan(loadSamples(t), selection{tiers: []need.TierName{need.Full}, race: raceAuto})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got, want := plannedTests(p), []string{"locks.TestCountsAllocations"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func plannedTests(p plan) (names []string) {
+	for _, b := range p {
+		for _, t := range b.tests() {
+			name := fmt.Sprintf("%s.%s", path.Base(t.Package), t.Test)
+			if b.race {
+				name += " race"
+			}
+			names = append(names, name)
+		}
+	}
+	return names
+}

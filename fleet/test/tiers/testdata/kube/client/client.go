@@ -1,0 +1,3 @@
+package client
+
+import _ "k8s.io/client-go/rest"

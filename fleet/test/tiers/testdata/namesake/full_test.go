@@ -1,0 +1,7 @@
+//go:build !devonly
+
+package namesake
+
+import "testing"
+
+func TestOnlyInFullBuild(*testing.T) {}
