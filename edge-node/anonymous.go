@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// anonymousPrefix begins a token that holds only a name, and no signature.
+// anonymousPrefix begins a token that contains only a name, and no signature.
 const anonymousPrefix = "anonymous:"
 
 // A guest's user is auth.GuestPrefix and guestBytes random bytes as hexadecimal digits.

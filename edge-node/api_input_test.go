@@ -88,7 +88,7 @@ func TestAPIRefusesBadInput(t *testing.T) {
 func TestRefusalArrivesAfterLargeBody(t *testing.T) {
 	skipIfShort(t, "sends megabytes")
 	b, sign := startAPI(t, startCore(t))
-	const lobby, size = "/v1/rooms/lobby/messages", 7 << 20 // more than the buffers of the sockets hold
+	const lobby, size = "/v1/rooms/lobby/messages", 7 << 20 // more than the buffers of the sockets can take
 	for _, c := range []struct {
 		name, path, token, header string
 		sent, status              int

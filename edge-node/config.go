@@ -38,11 +38,11 @@ type Config struct {
 	Anonymous bool     `yaml:"anonymous" help:"accept clients without a token, as members of every room; only when every listener is on loopback"`
 	DiffersIn []string `yaml:"differs_in" value:"KEY,KEY" help:"keys, such as listen.origins, in which this edge differs from the others on purpose; barrage status does not compare them"`
 
-	Lease      time.Duration `yaml:"lease" help:"core removes this edge's members from their rooms after this long without contact"`
-	Hold       time.Duration `yaml:"hold" help:"how long publishes are buffered while the connection to core is down; then they are refused"`
-	CoreAge    time.Duration `yaml:"core_age" help:"replace the connection to core after about this long, so that new addresses and weights take effect; 0: never"`
-	Drain      time.Duration `yaml:"drain" help:"time over which clients are asked to move when this edge stops, or its region is drained"`
-	WriteStall time.Duration `yaml:"write_stall" help:"close a connection that accepts no bytes for this long"`
+	Lease         time.Duration `yaml:"lease" help:"core removes this edge's members from their rooms after this long without contact"`
+	BufferTimeout time.Duration `yaml:"hold" help:"how long publishes are buffered while the connection to core is down; then they are refused"`
+	CoreAge       time.Duration `yaml:"core_age" help:"replace the connection to core after about this long, so that new addresses and weights take effect; 0: never"`
+	Drain         time.Duration `yaml:"drain" help:"time over which clients are asked to move when this edge stops, or its region is drained"`
+	WriteStall    time.Duration `yaml:"write_stall" help:"close a connection that accepts no bytes for this long"`
 
 	MemoryBudget config.Bytes `yaml:"memory_budget" help:"memory for the process and its sockets, such as 2GiB; near it, the edge sheds load; 0: 90 % of the container's limit, or 75 % of the machine's memory"`
 	CPUBudget    float64      `yaml:"cpu_budget" help:"CPUs that the edge can count on, such as 0.5, from which it calculates its capacity; 0: the container's request or limit, or else all CPUs"`
@@ -97,7 +97,7 @@ func Default() Config {
 	}
 	return Config{
 		Name: name, Region: "local", Core: []string{"127.0.0.1:7000"}, TLS: "edge-tls",
-		Lease: 15 * time.Second, Hold: time.Second, CoreAge: 10 * time.Minute, Drain: 20 * time.Second, WriteStall: 10 * time.Second,
+		Lease: 15 * time.Second, BufferTimeout: time.Second, CoreAge: 10 * time.Minute, Drain: 20 * time.Second, WriteStall: 10 * time.Second,
 		Listen: Listen{HTTP: "127.0.0.1:8080"}, Compress: true, Rebalance: true,
 		Auth: auth.Default(), Limits: Limits{session.Default(), rooms.DefaultLimits(), tracks.DefaultCacheBytes}, Adaptive: monitor.Default(),
 		Tails: hub.Default(), Filter: rules.Default(), Admission: admission.Default(),

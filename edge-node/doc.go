@@ -6,7 +6,7 @@
 //
 //	session            one connection: frames, handshake, joined rooms, order numbers; draining
 //	sse                a room as Server-Sent Events: an HTTP response that acts as a connection
-//	handshake          makes new connections wait for their turn before any cryptography
+//	handshake          makes new connections wait for a scheduler slot before any cryptography
 //	api                the server API: HTTP requests from applications' back ends
 //	sharedport         tells back ends from clients, where both use the same port
 //	tracks             the comments of recorded videos over HTTP, for players; their cache
@@ -57,7 +57,7 @@
 //
 // # Failures
 //
-// While core is unreachable, an edge buffers publishes for [Config.Hold] and then refuses them
+// While core is unreachable, an edge buffers publishes for [Config.BufferTimeout] and then refuses them
 // with a temporary error. Members stay connected. If other edges may still reach core, clients are
 // asked to move there. Clients are also asked to move, spread over [Config.Drain], when the edge
 // stops or its region is drained. They resume from their cursor and retry under the same keys, so

@@ -274,7 +274,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	// The session server needs the core client, so it is created later.
 	var sessions atomic.Pointer[session.Server]
 	e.core, err = upstream.Start(upstream.Config{
-		Nodes: cfg.Core, Edge: cfg.Name, Region: cfg.Region, Endpoints: e.Endpoints(), TTL: cfg.Lease, Hold: cfg.Hold, Age: cfg.CoreAge, Overload: e.overload,
+		Nodes: cfg.Core, Edge: cfg.Name, Region: cfg.Region, Endpoints: e.Endpoints(), TTL: cfg.Lease, BufferTimeout: cfg.BufferTimeout, Age: cfg.CoreAge, Overload: e.overload,
 		Credentials: secure, Dial: e.outage.Dial(opts.Dial), Lookup: lookup, Sessions: func() int { return sessions.Load().Count() },
 	}, opts.Log, opts.Registry)
 	if err != nil {
@@ -454,7 +454,7 @@ func (e *Edge) BackEnds() []string { return e.listeners.shared.BackEnds() }
 func (e *Edge) Ready() error {
 	s := e.core.Service()
 	// The core node is unhealthy, or the connection to core was lost only a moment ago: see errLost.
-	if s.Useless || s.Lost > 0 && s.Lost < session.LostGrace {
+	if s.NodeUnhealthy || s.Lost > 0 && s.Lost < session.LostGrace {
 		return errLost{s.Problem}
 	}
 	return s.Problem

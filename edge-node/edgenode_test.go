@@ -368,7 +368,7 @@ func TestCoreGoesAndComesBack(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
-	e := startEdge(t, core, func(c *Config) { c.Hold = 300 * time.Millisecond })
+	e := startEdge(t, core, func(c *Config) { c.BufferTimeout = 300 * time.Millisecond })
 	c := enter(t, e, "ws-json", "ann")
 	epoch := c.join("lobby").GetEpoch()
 	c.call(publish("lobby", "k0", "before"))

@@ -67,7 +67,7 @@ func startEdgeWithOptions(t testing.TB, core *coretest.Core, opts Options, chang
 	cfg := Default()
 	cfg.Name, cfg.Region, cfg.Core, cfg.Anonymous = "edge-1", "eu", []string{core.Address()}, true
 	cfg.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0"}
-	cfg.Drain, cfg.Hold = 200*time.Millisecond, waitTimeout
+	cfg.Drain, cfg.BufferTimeout = 200*time.Millisecond, waitTimeout
 	for _, f := range change {
 		f(&cfg)
 	}

@@ -46,7 +46,7 @@ type listeners struct {
 	gate     *handshake.Gate // for the TLS of clients
 	apiGate  *handshake.Gate // for the TLS of back ends, because clients may fill theirs
 
-	pendingBytes int64 // the memory for connections that wait for their turn
+	pendingBytes int64 // the memory for connections that wait for a scheduler slot
 
 	api       net.Listener // for applications' servers; nil: none
 	apiServer *http.Server
@@ -58,7 +58,7 @@ type listeners struct {
 	streams   *transport.EventStreams
 	cancel    context.CancelFunc
 	serving   sync.WaitGroup
-	failed    chan error // holds one error: why a listener stopped by itself
+	failed    chan error // contains one error: why a listener stopped by itself
 }
 
 // How long the last requests of applications' servers may take, at the end of a drain and without one.

@@ -37,7 +37,7 @@ func TestIdleEventStreamsHaveNoGoroutines(t *testing.T) {
 	await.True(t, "the streams are parked", func() bool { return runtime.NumGoroutine() < before+100 && e.Sessions() == 200 })
 }
 
-func TestEvictClosesLargestHolder(t *testing.T) {
+func TestEvictClosesLargestConsumer(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	for range 20 {

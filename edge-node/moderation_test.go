@@ -37,8 +37,8 @@ func user(name string) func(*wire.Moderate) { return func(m *wire.Moderate) { m.
 
 func seq(n uint64) func(*wire.Moderate) { return func(m *wire.Moderate) { m.Seq = n } }
 
-// holds returns the messages of the lobby that the client has received, as short texts.
-func (c *peer) holds() (list []string) {
+// messageTexts returns the messages of the lobby that the client has received, as short texts.
+func (c *peer) messageTexts() (list []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, f := range c.frames {
@@ -71,10 +71,10 @@ func short(ms []*wire.Message) (list []string) {
 	return list
 }
 
-func (c *peer) expectHeld(want ...string) {
+func (c *peer) expectMessages(want ...string) {
 	c.t.Helper()
 	await.Success(c.t, "the lobby's messages arrive", func() error {
-		if got := c.holds(); !slices.Equal(got, want) {
+		if got := c.messageTexts(); !slices.Equal(got, want) {
 			return fmt.Errorf("got %q, want %q", got, want)
 		}
 		return nil
@@ -230,19 +230,19 @@ func TestRetractionReachesWhoIsHereAndWhoComesLater(t *testing.T) {
 		epoch := here.join("lobby").GetEpoch()
 		core.Put("lobby", protocol.RecordMark{}, "eve", "", "rude", nil)
 		core.Put("lobby", protocol.RecordMark{}, "bob", "", "nice", nil)
-		here.expectHeld("1 eve rude", "2 bob nice")
+		here.expectMessages("1 eve rude", "2 bob nice")
 		mia := enter(t, e, format, "mia")
 		if m := mia.call(moderate(protocol.Retract, seq(1), func(m *wire.Moderate) { m.Reason = "be kind" })).GetModerated(); m.GetSeq() != 3 {
 			t.Fatalf("moderated %v", m)
 		}
-		here.expectHeld("1 eve rude", "2 bob nice", "3 mia be kind retracts 1")
+		here.expectMessages("1 eve rude", "2 bob nice", "3 mia be kind retracts 1")
 		want := []string{"1 eve retracted", "2 bob nice", "3 mia be kind retracts 1"}
 		late := enter(t, e, format, "late")
 		late.join("lobby", func(j *wire.Join) { j.Recent = 10 })
-		late.expectHeld(want...)
+		late.expectMessages(want...)
 		back := enter(t, e, format, "back")
 		back.join("lobby", since(epoch, 0))
-		back.expectHeld(want...)
+		back.expectMessages(want...)
 		if got := short(back.call(reading("lobby")).GetMessages().GetMessages()); !slices.Equal(got, want) {
 			t.Errorf("%s: history is %q", format, got)
 		}
@@ -261,20 +261,20 @@ func TestBanRetractsUserMessages(t *testing.T) {
 		core.Put("lobby", protocol.RecordMark{}, "bob", "", "nice", nil)
 		core.Put("lobby", protocol.RecordMark{Shadow: true}, "eve", "", "more spam", nil)
 		core.Put("lobby", protocol.RecordMark{}, "eve", "", "the last", nil)
-		here.expectHeld("1 eve spam", "2 bob nice", "3  withheld", "4 eve the last")
+		here.expectMessages("1 eve spam", "2 bob nice", "3  withheld", "4 eve the last")
 		all := func(m *wire.Moderate) { m.Purge = true }
 		if m := mia.call(moderate(protocol.Ban, user("eve"), seq(4), all)).GetModerated(); m.GetSeq() != 5 {
 			t.Fatalf("moderated %v", m)
 		}
-		here.expectHeld("1 eve spam", "2 bob nice", "3  withheld", "4 eve the last", "5 mia  purges eve and 4")
+		here.expectMessages("1 eve spam", "2 bob nice", "3  withheld", "4 eve the last", "5 mia  purges eve and 4")
 		eve.sanction(protocol.Ban)
 		want := []string{"1 eve retracted", "2 bob nice", "3  withheld", "4 eve retracted", "5 mia  purges eve and 4"}
 		late := enter(t, e, format, "late")
 		late.join("lobby", func(j *wire.Join) { j.Recent = 10 })
-		late.expectHeld(want...)
+		late.expectMessages(want...)
 		back := enter(t, e, format, "back")
 		back.join("lobby", since(epoch, 0))
-		back.expectHeld(want...)
+		back.expectMessages(want...)
 		if got := short(back.call(reading("lobby")).GetMessages().GetMessages()); !slices.Equal(got, want) {
 			t.Errorf("%s: history is %q", format, got)
 		}
@@ -283,7 +283,7 @@ func TestBanRetractsUserMessages(t *testing.T) {
 		if m := mia.call(moderate(protocol.Purge, user("bob"))).GetModerated(); m.GetSeq() != 6 {
 			t.Fatalf("moderated %v", m)
 		}
-		here.expectHeld("1 eve spam", "2 bob nice", "3  withheld", "4 eve the last", "5 mia  purges eve and 4", "6 mia  purges bob and 6")
+		here.expectMessages("1 eve spam", "2 bob nice", "3  withheld", "4 eve the last", "5 mia  purges eve and 4", "6 mia  purges bob and 6")
 
 		refused(t, mia.call(moderate(protocol.Unmute, user("bob"), all)), protocol.BadArgument)
 		refused(t, here.call(moderate(protocol.Purge, user("bob"))), protocol.Forbidden)
@@ -317,7 +317,7 @@ func TestBanInAllRoomsOfPattern(t *testing.T) {
 	refused(t, ann.call(publish("lobby", "k1", "hi")), protocol.Muted)
 }
 
-// Core's time has stood still for a night, so a ban of one hour from before it still applies.
+// Core's time was paused for a night, so a ban of one hour from before it still applies.
 func TestBanShowsItsEndAfterAnUncountedOutage(t *testing.T) {
 	core := moderated(t)
 	e := startEdge(t, core)
@@ -419,13 +419,13 @@ func TestBannedUsersAreTakenOut(t *testing.T) {
 		c.join("lobby")
 	}
 	core.Append("lobby", "before")
-	eve.expectHeld("1 core before")
+	eve.expectMessages("1 core before")
 	mia.call(moderate(protocol.Ban, user("eve"), func(m *wire.Moderate) { m.Reason = "enough" }))
 	if s := eve.sanction(protocol.Ban); s.GetReason() != "enough" || s.GetUntilMs() != 0 {
 		t.Errorf("got sanction %v", s)
 	}
 	core.Append("lobby", "after")
-	bob.expectHeld("1 core before", "2 core after")
+	bob.expectMessages("1 core before", "2 core after")
 	for _, f := range []*wire.ClientFrame{
 		joining("lobby"), reading("lobby"), publish("lobby", "k", "hi"),
 		listing("lobby"),
@@ -433,7 +433,7 @@ func TestBannedUsersAreTakenOut(t *testing.T) {
 		refused(t, eve.call(f), protocol.Banned)
 	}
 	refused(t, eve.call(leaving("lobby")), protocol.NotJoined)
-	eve.expectHeld("1 core before")
+	eve.expectMessages("1 core before")
 	promptly(t, "core learns that eve left", func() bool { n, _ := core.Members("lobby"); return n == 2 })
 	mia.call(moderate(protocol.Unban, user("eve")))
 	await.True(t, "eve can join again", func() bool { return eve.call(joining("lobby")).GetJoined() != nil })
@@ -494,13 +494,13 @@ func TestShadowIsForItsSenderAndModerators(t *testing.T) {
 			}
 			put(core)
 			for name, want := range views {
-				here[name].expectHeld(want...) // flushed
+				here[name].expectMessages(want...) // flushed
 				recent := enter(t, e, format, name)
 				recent.join("lobby", func(j *wire.Join) { j.Recent = 10 })
-				recent.expectHeld(want...)
+				recent.expectMessages(want...)
 				back := enter(t, e, format, name)
 				back.join("lobby", since(epoch, 0))
-				back.expectHeld(want...)
+				back.expectMessages(want...)
 				page := back.call(reading("lobby")).GetMessages().GetMessages()
 				if got := short(page); !slices.Equal(got, want) {
 					t.Errorf("history for %s: %q, want %q", name, got, want)
@@ -512,10 +512,10 @@ func TestShadowIsForItsSenderAndModerators(t *testing.T) {
 			core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Retract, Seq: 2, Actor: "mia", Rank: 1})
 			late := enter(t, e, format, "ann")
 			late.join("lobby", since(epoch, 1))
-			late.expectHeld("2  withheld", "3 bob bye", "4 mia  retracts 2")
+			late.expectMessages("2  withheld", "3 bob bye", "4 mia  retracts 2")
 			mia := enter(t, e, format, "mia")
 			mia.join("lobby", since(epoch, 1))
-			mia.expectHeld("2 eve retracted", "3 bob bye", "4 mia  retracts 2")
+			mia.expectMessages("2 eve retracted", "3 bob bye", "4 mia  retracts 2")
 		})
 	}
 }
@@ -534,7 +534,7 @@ func TestShadowBehindTheTail(t *testing.T) {
 		c := enter(t, e, "ws-json", name)
 		c.join("lobby", since(epoch, 0))
 		c.expect("lobby", 1, 300)
-		list := c.holds()
+		list := c.messageTexts()
 		for i := 1; i < 300; i += 3 {
 			if got := strings.Replace(list[i], fmt.Sprint(i+1), "2", 1); got != want {
 				t.Fatalf("%s has %q, want %q", name, list[i], want)
@@ -575,11 +575,11 @@ func TestLosingTheRoleLosesTheView(t *testing.T) {
 	d.join("lobby")
 	d.join("mod:lobby")
 	core.Put("lobby", protocol.RecordMark{Shadow: true}, "eve", "", "one", nil)
-	c.expectHeld("1 eve one (shadow)")
+	c.expectMessages("1 eve one (shadow)")
 	c.call(refresh(sign("mia", time.Hour, grant)))
 	core.Put("lobby", protocol.RecordMark{Shadow: true}, "eve", "", "two", nil)
-	c.expectHeld("1 eve one (shadow)", "2  withheld")
-	d.expectHeld("1 eve one (shadow)", "2 eve two (shadow)") // before max loses the right to see them
+	c.expectMessages("1 eve one (shadow)", "2  withheld")
+	d.expectMessages("1 eve one (shadow)", "2 eve two (shadow)") // before max loses the right to see them
 	d.call(refresh(sign("max", time.Hour, grant)))
 	if s := d.sanction(protocol.Ban); s.GetRoom() != "mod:lobby" {
 		t.Errorf("after losing the right to read the moderation feed: got sanction %v", s)
@@ -587,7 +587,7 @@ func TestLosingTheRoleLosesTheView(t *testing.T) {
 	refused(t, d.call(reading("mod:lobby")), protocol.Forbidden)
 	core.Put("mod:lobby", protocol.RecordMark{}, "ann", protocol.KindHeld, "x", nil)
 	core.Put("lobby", protocol.RecordMark{}, "ann", "", "for all", nil)
-	d.expectHeld("1 eve one (shadow)", "2 eve two (shadow)", "3 ann for all")
+	d.expectMessages("1 eve one (shadow)", "2 eve two (shadow)", "3 ann for all")
 	if _, texts, _ := d.log("mod:lobby"); len(texts) > 0 {
 		t.Errorf("the moderation feed still delivers %q", texts)
 	}
@@ -595,7 +595,7 @@ func TestLosingTheRoleLosesTheView(t *testing.T) {
 	await.True(t, "the policy makes a moderator", func() bool {
 		core.Put("lobby", protocol.RecordMark{Shadow: true}, "eve", "", "three", nil)
 		time.Sleep(20 * time.Millisecond)
-		list := c.holds()
+		list := c.messageTexts()
 		return len(list) > 0 && strings.Contains(list[len(list)-1], "eve three (shadow)")
 	})
 }
@@ -673,7 +673,7 @@ func TestApprovingAHeldMessageWithoutAReviewQueue(t *testing.T) {
 			t.Fatalf("approval.Room: got %q, want %q", got, "lobby")
 		}
 	}
-	bob.expectHeld("1 ann odd but fine")
+	bob.expectMessages("1 ann odd but fine")
 	m := bob.wait("batch", func(f *wire.ServerFrame) bool { return f.GetBatch() != nil }).GetBatch().GetMessages()[0]
 	if m.GetKind() != "text" || !slices.Equal(m.GetData(), []byte{1, 2}) {
 		t.Errorf("published %v", m)

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// The interval must rise from the floor to just below the NAT's timeout, and then hold on one connection.
+// The interval must rise from the floor to just below the NAT's timeout, and then stay there on one connection.
 func TestLongDartLearnsNATTimeout(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()

@@ -51,7 +51,7 @@ func TestEdgeRecoversFromPartition(t *testing.T) {
 	}
 }
 
-// After an outage that was not counted, control's time is behind the time of day. The edge may attach before core knows it.
+// After an outage that was not counted, control's time is behind the wall clock. The edge may attach before core knows it.
 func TestDrillStartsWhileControlTimeIsBehind(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)

@@ -27,7 +27,7 @@ func TestFloodIsRejectedAndQuietRoomIsNot(t *testing.T) {
 	}
 	core.Silence(true)
 	var last uint64
-	for i := range 300 { // more than a lane holds
+	for i := range 300 { // more than a lane can take
 		last = send(flooder, "final", i, 32_000)
 	}
 	if reply := flooder.reply(last); protocol.Code(reply.GetError().GetCode()) != protocol.Overloaded {

@@ -26,7 +26,7 @@ func (e *Edge) reportProblems(ctx context.Context, monitor *watch.Monitor, embed
 		}
 		all = monitor.Problems(all...)
 
-		if err := e.core.ReportProblems(ctx, all, history.Report(e.guards(), now)); err != nil {
+		if err := e.core.ReportProblems(ctx, all, history.Report(e.accessSettings(), now)); err != nil {
 			e.log.Debug("could not report problems to core", "error", err)
 		}
 	})

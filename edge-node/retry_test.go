@@ -67,7 +67,7 @@ func TestLookUpsKeepTheOrderOfMessages(t *testing.T) {
 
 func TestFinalRefusalRequiresCore(t *testing.T) {
 	core := startCore(t)
-	e := startWithRules(t, core, func(c *Config) { c.Hold = time.Millisecond })
+	e := startWithRules(t, core, func(c *Config) { c.BufferTimeout = time.Millisecond })
 	ann := enter(t, e, "tcp", "ann")
 	core.Stop()
 	await.True(t, "the edge has lost core", func() bool { return !e.core.Connected() })

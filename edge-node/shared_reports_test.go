@@ -115,7 +115,7 @@ func TestReportsWithAnOldCoreNode(t *testing.T) {
 }
 
 // The leader may be far away or missing, while pages come from the nearest replica.
-func TestSharedReportsDoNotHoldUpPages(t *testing.T) {
+func TestSharedReportsDoNotBlockPages(t *testing.T) {
 	core := startCore(t)
 	core.Append("lobby", "rude")
 	crowd := enterCrowd(t, startEdge(t, core, func(c *Config) { c.Tails.Readers = 1 }))

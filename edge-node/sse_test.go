@@ -46,7 +46,7 @@ func events(t *testing.T, e *Edge, path string, header ...string) reader {
 	t.Cleanup(func() { _ = response.Body.Close() })
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, 1<<20)
-	last := "" // id of the event before, which holds until there is another
+	last := "" // id of the event before, which applies until there is another
 	rest := func() (string, error) {
 		b, err := io.ReadAll(response.Body)
 		return string(b), err

@@ -13,7 +13,7 @@ import (
 
 var benchSizes = []int{1000, 10_000, 100_000}
 
-// benchSpans has room for the matches of any message below.
+// benchSpans has space for the matches of any message below.
 var benchSpans = make([]filter.Span, 0, 256)
 
 // benchRules returns a filter of n built-in words without options, and messages of which

@@ -40,7 +40,7 @@ type classes struct {
 	count int                 // the number of classes
 }
 
-// folds holds the classes of package fold.
+// folds contains the classes of package fold.
 var folds = func() classes {
 	plain := fold.BMP
 	for r := range plain {

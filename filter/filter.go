@@ -138,7 +138,7 @@ func (f *Filter) Entry(i uint32) Entry { return f.rules.entry(i) }
 
 // Scan appends the matches in a text. Matches do not overlap: the leftmost one wins, and
 // of several that begin at the same place the longest. A match inside a match of an
-// allowed entry does not count. Scan does not allocate while dst has room.
+// allowed entry does not count. Scan does not allocate while dst has space.
 func (f *Filter) Scan(dst []Span, text []byte) []Span {
 	if len(text) > MaxText {
 		text = text[:MaxText]

@@ -51,7 +51,7 @@ func hasSpacedPair(word string, want letterPair) bool {
 	return false
 }
 
-// letterPair holds the last two letters that were read, folded.
+// letterPair contains the last two letters that were read, folded.
 type letterPair struct {
 	first, second rune
 	space         bool // after the second

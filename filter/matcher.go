@@ -18,7 +18,7 @@ type matcher struct {
 	count  int // patterns
 	engine *engine
 	small  *smallEngine // used instead of engine; nil: not used
-	// patterns holds the patterns in the order of the engine's sequences, so that the
+	// patterns contains the patterns in the order of the engine's sequences, so that the
 	// data for verifying a candidate is in one place. Those of sequence i are
 	// patterns[sequenceStart[i]:sequenceStart[i+1]]. Each pattern is a header followed by its letter runs.
 	patterns      []letterRun
@@ -275,7 +275,7 @@ func (m *matcher) confirm(dst []Span, text []byte, bmp *[1 << 16]uint16, at int3
 			hasSingleStart = hasSingleStart || singleStart
 		}
 
-		// Shorter candidates would begin here too, so they cannot win. That does not hold if the text
+		// Shorter candidates would begin here too, so they cannot win. That is not true if the text
 		// repeats the first letter, because a shorter match may then begin later.
 		if options.longest && hasSingleStart && dst[before].Start == at {
 			break

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
-// rules holds the data of all entries in a packed form. With pointers, every garbage
+// rules contains the data of all entries in a packed form. With pointers, every garbage
 // collection would have to follow them.
 type rules struct {
 	text  string // all words, one after the other; each followed by its composed form, if that differs

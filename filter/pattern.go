@@ -40,7 +40,7 @@ const (
 	numbered                // the last letter run of a word that a number may follow
 )
 
-// A gap holds the symbols that the listed word itself has before one of its class runs,
+// A gap contains the symbols that the listed word itself has before one of its class runs,
 // or after the last one.
 type gap struct {
 	run     uint16 // index of the class run that follows the gap

@@ -77,26 +77,26 @@ func NewReference(entries []Entry) *Reference {
 
 func newNaiveWord(entry uint32, e *Entry, word string) naiveWord {
 	w := naiveWord{entry: entry, e: e, stands: fold.StandsFor}
-	letters, held, symbols := 0, 0, ""
+	letters, gapSize, symbols := 0, 0, ""
 	for _, r := range word {
 		f := fold.Fine(r)
 		if f == 0 {
 			switch fold.KindOf(r) {
 			case fold.Invisible:
 			case fold.Space:
-				held++
+				gapSize++
 			default:
-				held++
+				gapSize++
 				symbols += string(r)
 			}
 			continue
 		}
 		letters++
 		if len(w.runs) == 0 && symbols == "" {
-			held = 0 // spaces before a word are ignored
+			gapSize = 0 // spaces before a word are ignored
 		}
-		w.add(f, held, symbols)
-		held, symbols = 0, ""
+		w.add(f, gapSize, symbols)
+		gapSize, symbols = 0, ""
 	}
 	w.trailing = symbols
 	for i := range w.runs {
@@ -109,17 +109,17 @@ func newNaiveWord(entry uint32, e *Entry, word string) naiveWord {
 	return w
 }
 
-func (w *naiveWord) add(f rune, held int, symbols string) {
+func (w *naiveWord) add(f rune, gapSize int, symbols string) {
 	class := fold.Coarse(f)
 	if len(w.runs) == 0 || w.runs[len(w.runs)-1].class != class {
 		w.runs = append(w.runs, naiveRun{
-			class: class, gap: held > 0, symbols: symbols, size: held,
+			class: class, gap: gapSize > 0, symbols: symbols, size: gapSize,
 			spaced: fold.KindOf(f) != fold.Ideograph, blocks: []naiveBlock{{letter: f, count: 1}},
 		})
 		return
 	}
 	run := &w.runs[len(w.runs)-1]
-	run.interior = run.interior || held > 0
+	run.interior = run.interior || gapSize > 0
 	if last := &run.blocks[len(run.blocks)-1]; last.letter == f {
 		last.count = min(last.count+1, maxRun)
 	} else {

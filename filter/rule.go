@@ -97,7 +97,7 @@ func NewEntry(word string, action Action) Entry {
 	return Entry{Word: word, Severity: MaxSeverity, Action: action, Left: left, Right: right}
 }
 
-// List holds the entries of one source, in their order.
+// List contains the entries of one source, in their order.
 type List struct {
 	Name     string
 	Language string

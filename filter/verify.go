@@ -363,7 +363,7 @@ func (m *match) findRepeated(dst []Span, text []byte, bmp *[1 << 16]uint16, at i
 			return dst
 		}
 
-		// textRun holds at most maxRun letters. After each match, drop the used ones and read more.
+		// textRun contains at most maxRun letters. After each match, drop the used ones and read more.
 		overflow := reader{e: m.e, text: text, bmp: bmp, at: int(textRun.letters[textRun.n-1].end)}
 		for textRun.n > 0 {
 			span, used, ok := m.inOneRun(text)

@@ -13,7 +13,7 @@ import (
 type accuracy struct {
 	levels         []float64           // the quantiles that each forecast has, such as 0.95
 	forecasts      []forecast.Forecast // ring buffer, by step
-	valid          []bool              // whether the same slot of forecasts holds a forecast
+	valid          []bool              // whether the same slot of forecasts contains a forecast
 	n              int                 // steps so far
 	rate           float64             // weight of the newest value in a running mean
 	ahead          []horizonStats      // index 0 is for one step ahead

@@ -101,7 +101,7 @@ func (a *archive) load(packed []byte, h *history) error {
 		return err
 	}
 
-	h.merge(stored, !a.loaded) // at the first load, the stored samples take precedence, because h may hold only the seed
+	h.merge(stored, !a.loaded) // at the first load, the stored samples take precedence, because h may contain only the seed
 	if !a.loaded {
 		a.log.Info("stored history", "config_map", a.name, "steps", stored.samples(), "until", stored.next)
 	}
@@ -120,7 +120,7 @@ func (a *archive) put(data map[string][]byte, h *history) error {
 	data[costKey] = a.cost.encode()
 	size := len(data[ownKey]) + len(data[costKey])
 	if size > maxArchive {
-		return fmt.Errorf("the history has %d bytes, but a ConfigMap holds %d; lower history, or raise step", size, maxArchive)
+		return fmt.Errorf("the history has %d bytes, but a ConfigMap can store only %d; lower history, or raise step", size, maxArchive)
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(data)) {

@@ -15,7 +15,7 @@ const maxClockError = 30 * time.Second
 // Setting the machine's clock does not affect it.
 func steadyNow() time.Time { return time.Unix(0, steady.Nano(time.Now())).UTC() }
 
-// now returns the time of day by the clock of the load's source. Prometheus stores its
+// now returns the wall-clock time of the load's source. Prometheus stores its
 // samples by that clock, and the daily pattern of the load follows it.
 func (s *service) now() time.Time { return steadyNow().Add(s.clockOffset) }
 
@@ -27,7 +27,7 @@ func (s *service) fetchTime(ctx context.Context) {
 	_, _ = s.source.Now(ctx, s.now()) // the next tick reports any error
 }
 
-// followClock adopts the source's time of day if it differs from ours. It reports whether
+// followClock adopts the source's wall-clock time if it differs from ours. It reports whether
 // the history was loaded again. Autoscalers still get the last forecast, which ages as
 // usual.
 func (s *service) followClock(ctx context.Context) bool {
@@ -53,7 +53,7 @@ func (s *service) followClock(ctx context.Context) bool {
 	s.mu.Lock()
 	s.clockOffset = ahead
 	s.mu.Unlock()
-	s.log.Warn("the source of the load has a different time of day; using it from now on", "ahead", correction, "now", s.now())
+	s.log.Warn("the source of the load has a different wall-clock time; using it from now on", "ahead", correction, "now", s.now())
 
 	// The history must end at the new time. Keep the samples in memory, if there are any.
 	if firstReading { // no sample has been recorded with the wrong time

@@ -244,7 +244,7 @@ func (c Config) seasons() (list []int) {
 func (c Config) forecaster(levels []float64) (forecast.Config, error) {
 	f := forecast.Config{Horizon: c.horizon(), Quantiles: levels, Seasons: c.seasons(), Inputs: c.inputs(), Alone: c.Forecast.Method == EMDARIMA}
 	modes, err := emdarima.New(c.horizon(), int(day/c.Step))
-	f.Guest = modes
+	f.External = modes
 	return f, err
 }
 

@@ -52,8 +52,8 @@ type cpuLoad struct {
 	failures int          // in a row
 }
 
-// cpuHold is how long the last CPU time applies while it cannot be read from all edges.
-const cpuHold = 5 * time.Minute
+// cpuRetention is how long the last CPU time applies while it cannot be read from all edges.
+const cpuRetention = 5 * time.Minute
 
 func openCPU(cfg Config, source demand.Source, cost *connectionCost, log *slog.Logger, m *metrics) (c *cpuLoad, err error) {
 	c = &cpuLoad{timeout: cfg.Tick, cost: cost, log: log, errors: m.errors.WithLabelValues(errorCPU)}
@@ -105,13 +105,13 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 	} else if u.Edges > 0 || u.Cores > 0 {
 		c.failures = 0
 		c.cost.observe(u, func() demand.Cost { return c.readCost(ctx, at) })
-		// If some edges are missing from the reading, it may raise the held load, but not lower it.
+		// If some edges are missing from the reading, it may raise the retained load, but not lower it.
 		lowerBound := partial || u.Connections < connections
-		if load := c.convert(u.Cores); !lowerBound || load >= c.held(at) {
+		if load := c.convert(u.Cores); !lowerBound || load >= c.retained(at) {
 			c.last = series.Point{At: at, Value: load}
 		}
 	}
-	return max(connections, c.held(at))
+	return max(connections, c.retained(at))
 }
 
 func (c *cpuLoad) readCost(ctx context.Context, at time.Time) demand.Cost {
@@ -123,9 +123,9 @@ func (c *cpuLoad) readCost(ctx context.Context, at time.Time) demand.Cost {
 	return c.reports.Cost(ctx, at)
 }
 
-// held returns the newest load by CPU time, or 0 if it is older than cpuHold.
-func (c *cpuLoad) held(at time.Time) float64 {
-	if at.Sub(c.last.At) > cpuHold {
+// retained returns the newest load by CPU time, or 0 if it is older than cpuRetention.
+func (c *cpuLoad) retained(at time.Time) float64 {
+	if at.Sub(c.last.At) > cpuRetention {
 		return 0
 	}
 	return c.last.Value

@@ -91,7 +91,7 @@ func TestCPUFromPrometheus(t *testing.T) {
 		pass(10 * time.Minute)
 		stop()
 		if y := s.history.load; y[0] != 80_000 || y[len(y)-8] != 80_000 || y[len(y)-1] != 500 {
-			t.Errorf("want the CPU time of the past, held for a while, then the connections: %v", y)
+			t.Errorf("want the CPU time of the past, retained for a while, then the connections: %v", y)
 		}
 	})
 }

@@ -13,7 +13,7 @@
 //	adapter    serves it as the external metrics API of Kubernetes
 //	scale      adds the edges that the autoscaler's tolerance would leave out
 //
-// The packages arima, emd and emdarima hold statistical models. Models and decisions are pure: they
+// The packages arima, emd and emdarima contain statistical models. Models and decisions are pure: they
 // have no clock and no I/O, and the same samples give the same result. So the backtests and
 // simulations in study run the same code as production.
 //

@@ -12,7 +12,7 @@ import (
 const lossWindow = 2 * time.Minute
 
 // lostRegions notices regions that vanish from the reports. Their clients would otherwise show up in the load only
-// as far as the edges have room for them.
+// as far as the edges have spare capacity for them.
 type lostRegions struct {
 	reports []regionReport
 }

@@ -9,17 +9,18 @@ import (
 	"github.com/barrage-im/barrage/predictor/series"
 )
 
-// partialHold is how long a load is held while edges are missing from the readings. By then the clients of a dead
+// partialRetention is how long a load is retained while edges are missing from the readings. By then the clients of a dead
 // edge have reconnected, and are counted by the others.
-const partialHold = 5 * time.Minute
+const partialRetention = 5 * time.Minute
 
 // partialReadings tracks a run of consecutive readings from which some edges are missing. Each is only a lower bound,
-// so the load is assumed to be the highest one within partialHold. The zero value means that the newest reading was complete.
+// so the load is assumed to be the highest one within partialRetention. The zero value means that the
+// newest reading was complete.
 type partialReadings struct {
 	count  int            // consecutive partial readings
 	since  time.Time      // time of the first of them
 	seeded bool           // the load was known when the run began
-	recent []series.Point // within partialHold
+	recent []series.Point // within partialRetention
 }
 
 // add adds a lower bound, and returns the load to assume. previous is the load before it, if known.
@@ -33,7 +34,7 @@ func (p *partialReadings) add(now time.Time, bound, previous float64, known bool
 	}
 
 	p.count++
-	p.recent = slices.DeleteFunc(p.recent, func(r series.Point) bool { return now.Sub(r.At) >= partialHold })
+	p.recent = slices.DeleteFunc(p.recent, func(r series.Point) bool { return now.Sub(r.At) >= partialRetention })
 	p.recent = append(p.recent, series.Point{At: now, Value: bound})
 	for _, r := range p.recent {
 		bound = max(bound, r.Value)
@@ -41,13 +42,14 @@ func (p *partialReadings) add(now time.Time, bound, previous float64, known bool
 	return bound
 }
 
-// holding reports whether a run of partial readings began less than partialHold ago. If so, the load must not be lowered.
-func (p *partialReadings) holding(now time.Time) bool {
-	return p.count > 0 && now.Sub(p.since) < partialHold
+// retaining reports whether a run of partial readings began less than partialRetention ago. If so, the load
+// must not be lowered.
+func (p *partialReadings) retaining(now time.Time) bool {
+	return p.count > 0 && now.Sub(p.since) < partialRetention
 }
 
-// lacksBaseline reports whether there is no earlier load to hold, so that the bound may be far too low.
-func (p *partialReadings) lacksBaseline(now time.Time) bool { return p.holding(now) && !p.seeded }
+// lacksBaseline reports whether there is no earlier load to retain, so that the bound may be far too low.
+func (p *partialReadings) lacksBaseline(now time.Time) bool { return p.retaining(now) && !p.seeded }
 
 // readLoad reads the demand. For a partial reading, it returns the load to assume and no error.
 func (s *service) readLoad(ctx context.Context, at time.Time) (float64, error) {

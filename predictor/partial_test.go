@@ -59,7 +59,7 @@ func TestPartialFirstReadingCannotScaleDown(t *testing.T) {
 		if _, known := s.current(); known || s.published() < 300 {
 			t.Errorf("at first: known %v, published %v", known, s.published())
 		}
-		pass(partialHold)
+		pass(partialRetention)
 		if load, known := s.current(); !known || load != 300 {
 			t.Errorf("later: load %v, known %v", load, known)
 		}

@@ -50,10 +50,10 @@ func (s *service) published() float64 {
 // reportCapped logs when plan.max begins and ceases to lower the load.
 func (s *service) reportCapped() {
 	wanted := s.wantedLoad()
-	switch cutting := wanted.capped > 0; {
-	case cutting == s.cappedByMax:
+	switch isCapped := wanted.capped > 0; {
+	case isCapped == s.cappedByMax:
 		return
-	case cutting:
+	case isCapped:
 		s.log.Warn("the wanted load is above plan.max, so too few pods may be started", "wanted", s.cfg.Plan.Max+wanted.capped, "announced", wanted.announced, "max", s.cfg.Plan.Max)
 	default:
 		s.log.Info("the wanted load is within plan.max again")
@@ -88,7 +88,7 @@ func (s *service) publish(at time.Time, y float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := steadyNow()
-	if s.partial.holding(now) {
+	if s.partial.retaining(now) {
 		previous, _ := s.cfg.Ageing.Value(s.newest, now)
 		want = max(want, previous)
 	}

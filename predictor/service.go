@@ -62,7 +62,7 @@ type service struct {
 	newest       signal.Forecast // newest forecast for autoscalers; At is by the clock of steadyNow
 	load         float64         // connections of its sample
 	isLowerBound bool            // load is only a lower bound, which could make an autoscaler scale down
-	clockOffset  time.Duration   // the time of day minus the time of steadyNow; Run may read it without mu
+	clockOffset  time.Duration   // the wall-clock time minus the time of steadyNow; Run may read it without mu
 	loadFactor   float64         // configured load per pod / learnt load per pod
 }
 

@@ -31,7 +31,7 @@ func (s *service) loadStored(due time.Time) *history {
 		return nil
 	case h.next.Sub(due) > maxClockError && !s.clockKnown:
 		s.stateDeferred = true
-		s.log.Warn("the stored state is from the future; keeping it until the source of the load has reported the time of day", "path", s.cfg.State, "until", h.next)
+		s.log.Warn("the stored state is from the future; keeping it until the source of the load has reported the wall-clock time", "path", s.cfg.State, "until", h.next)
 		return nil
 	case h.next.Sub(due) > maxClockError:
 		s.m.errors.WithLabelValues(errorState).Inc()
@@ -77,7 +77,8 @@ func (s *service) retryArchive(ctx context.Context) {
 // store writes the history to its ConfigMap and its file.
 func (s *service) store(ctx context.Context, now time.Time) {
 	s.storedAt = now
-	// Until the source has confirmed the time of day, the history may have wrong times, and must not replace the stored one.
+	// Until the source has confirmed the wall-clock time, the history may have wrong times, and must not
+	// replace the stored one.
 	if !s.clockKnown || s.history.samples() == 0 {
 		return
 	}

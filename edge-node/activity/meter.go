@@ -38,7 +38,7 @@ func (m *Meter) For(user string) *Meter {
 // Users returns the number of connected users.
 func (m *Meter) Users() int { return int(m.users.Load()) }
 
-// Connected counts a user who has got in. Disconnected must follow.
+// Connected counts a user whose new connection was accepted. Disconnected must follow.
 func (m *Meter) Connected() {
 	if m != nil {
 		m.users.Add(1)

@@ -96,7 +96,7 @@ func NewServer(a *API) *http.Server {
 	})
 }
 
-// Drain makes every later response end its connection. So pools hold no connection that would break when the edge
+// Drain makes every later response end its connection. So pools keep no connection that would break when the edge
 // stops, and a load balancer chooses again for each request.
 func (a *API) Drain() { a.draining.Store(true) }
 
@@ -155,7 +155,7 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, operation *route) (an
 		return nil, err
 	}
 
-	done, rejection := a.awaitTurn(r, claims, operation)
+	done, rejection := a.awaitSlot(r, claims, operation)
 	if rejection != nil {
 		return nil, rejection
 	}

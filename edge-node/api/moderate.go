@@ -91,7 +91,7 @@ func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, 
 
 	out := &disconnected{User: in.User, Revoked: in.Revoke}
 	if in.Revoke {
-		out.UntilMS = time.Now().Add(rpc.RevokeFor).UnixMilli() // core starts to count later, so it holds at least until then
+		out.UntilMS = time.Now().Add(rpc.RevokeFor).UnixMilli() // core starts to count later, so it lasts at least until then
 	}
 
 	err := a.backend.Disconnect(ctx, claimsOf(ctx), &rooms.Disconnect{User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS})

@@ -35,8 +35,8 @@ func (a *API) classOf(claims *auth.Claims, room string, bodyBytes int, operation
 	return overload.Chat
 }
 
-// awaitTurn admits a request before its body is read. The caller must call done unless there is an error.
-func (a *API) awaitTurn(r *http.Request, claims *auth.Claims, operation *route) (done func(), _ *protocol.Error) {
+// awaitSlot admits a request before its body is read. The caller must call done unless there is an error.
+func (a *API) awaitSlot(r *http.Request, claims *auth.Claims, operation *route) (done func(), _ *protocol.Error) {
 	room := r.PathValue("room")
 	bodyBytes := int(min(r.ContentLength, maxBody))
 	if bodyBytes < 0 { // unknown

@@ -16,7 +16,7 @@ const (
 	DefaultLeeway  = verify.DefaultLeeway
 	maxLeeway      = 5 * time.Minute
 	defaultRefresh = 15 * time.Minute // how often key sets are fetched
-	maxPrefix      = 32               // bytes; leaves room for the rest of a name
+	maxPrefix      = 32               // bytes; leaves space for the rest of a name
 )
 
 // Config lists the issuers whose tokens are accepted.

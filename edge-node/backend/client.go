@@ -47,7 +47,7 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 	}
 
 	// Each connection's address is checked, because a name may resolve differently later.
-	guard := func(ip netip.Addr, encrypted bool) error {
+	checkAddress := func(ip netip.Addr, encrypted bool) error {
 		if err := permit(ip, encrypted); err != nil {
 			return fmt.Errorf("%s.address resolves to a forbidden address: %w", settings, err)
 		}
@@ -58,7 +58,7 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.client = outbound.NewClient(outbound.Options{
 		Network:                network,
-		Guard:                  guard,
+		Guard:                  checkAddress,
 		HTTP2:                  true,
 		PingTimeout:            MaxDeadline,
 		DialTimeout:            MaxDeadline,

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-// places is a semaphore with priorities that limits the concurrent calls to a service. Each running call holds one place.
-// A free place goes to the most important class with waiting calls, and within that class the rooms take turns.
+// places is a semaphore with priorities that limits the concurrent calls to a service. Each running call occupies one
+// place. A free place goes to the most important class with waiting calls, and within that class the rooms take turns.
 type places struct {
 	mu      sync.Mutex // guards the fields below
 	window  window
@@ -80,7 +80,7 @@ func (p *places) rejected() (congested bool) {
 func (p *places) grant() {
 	for class := range overload.Bulk + 1 {
 		q := &p.waiting[class]
-		for q.Peek() != nil && p.hasRoomFor(class) {
+		for q.Peek() != nil && p.hasPlaceFor(class) {
 			req := q.Pop()
 			p.count(req, 1)
 			req.concurrent = p.used
@@ -89,7 +89,7 @@ func (p *places) grant() {
 	}
 }
 
-func (p *places) hasRoomFor(class overload.Class) bool {
+func (p *places) hasPlaceFor(class overload.Class) bool {
 	bulkIsFull := class == overload.Bulk && p.bulk >= p.window.bulk
 	return p.used < p.window.all && !bulkIsFull
 }

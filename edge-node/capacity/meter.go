@@ -61,7 +61,8 @@ func (m *Meter) Capacity() uint32 {
 	return m.current().rounded()
 }
 
-// Report adds the capacity to an edge's load, and the CPU figures from which others calculate its room for their clients.
+// Report adds the capacity to an edge's load, and the CPU figures from which others calculate its spare
+// capacity for their clients.
 func (m *Meter) Report(load *rpc.EdgeLoad) {
 	if m == nil {
 		return

@@ -33,8 +33,8 @@ type Core struct {
 	policy         *rpc.Policy // of the shards
 	shards         map[uint32]*shard
 	index          uint64             // of the last entry of any shard
-	generations    map[laneKey]uint64 // the last accepted ones, until a reshard ends them
-	reshards       []*rpc.Cut         // that shards have carried out
+	generations    map[laneKey]uint64 // the last accepted ones, until a split ends them
+	splits         []*rpc.Cut         // that shards have carried out
 	presences      map[string]int     // number of presence commands, by room
 	attachments    []*attachment
 	refuse         func(*rpc.Publish) protocol.Code

@@ -43,22 +43,22 @@ func (c *Core) propose(a *attachment, p *rpc.Proposal) {
 		injected[i] = c.inject(command)
 	}
 
-	section := c.apply(s, a.edge, p.GetGeneration(), p.GetFirst(), encode(commands...))
-	if section.Reset != protocol.OK {
-		c.checkReset(key, p, section.Reset)
+	edgeBatch := c.apply(s, a.edge, p.GetGeneration(), p.GetFirst(), encode(commands...))
+	if edgeBatch.Reset != protocol.OK {
+		c.checkReset(key, p, edgeBatch.Reset)
 		c.reset[key] = p.GetGeneration()
-		a.reset(s.id, p.GetGeneration(), section.Reset)
+		a.reset(s.id, p.GetGeneration(), edgeBatch.Reset)
 		return
 	}
 
 	c.generations[key] = p.GetGeneration()
-	for i, res := range section.Results {
+	for i, res := range edgeBatch.Results {
 		c.observe(s, commands[i], res)
 		injected[i].rewrite(res)
 	}
 	if !c.silent {
 		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Results{Results: &rpc.ProposalResults{
-			Shard: s.id, Generation: p.GetGeneration(), First: p.GetFirst(), Results: section.Results,
+			Shard: s.id, Generation: p.GetGeneration(), First: p.GetFirst(), Results: edgeBatch.Results,
 			Shares: c.demand.Report(a.edge, p.GetOffers(), time.Now()),
 		}}})
 	}
@@ -116,7 +116,7 @@ func (c *Core) inject(command *rpc.Command) injection {
 	}
 }
 
-// checkReset notes a fault unless a reshard, an expired lease or a newer generation explains a reset.
+// checkReset notes a fault unless a split, an expired lease or a newer generation explains a reset.
 func (c *Core) checkReset(key laneKey, p *rpc.Proposal, code protocol.Code) {
 	current, ok := c.generations[key]
 	expectedFence := code == protocol.Fenced && (!ok || p.GetGeneration() < current)

@@ -30,10 +30,10 @@ func loadShard(id uint32, store *machinetest.Memory) *shard {
 }
 
 // split divides a copy of the shard's store.
-func (s *shard) split(reshard *rpc.Cut) (parent, child *machinetest.Memory) {
+func (s *shard) split(split *rpc.Cut) (parent, child *machinetest.Memory) {
 	parent, child = &machinetest.Memory{}, &machinetest.Memory{}
 	must(machine.All(s.store, func(key, value []byte) error {
-		kept, moved, err := s.Divide(reshard, key, value)
+		kept, moved, err := s.Divide(split, key, value)
 		if kept != nil {
 			parent.Set(key, kept)
 		}
@@ -51,11 +51,11 @@ func (s *shard) lease(ttlMS uint32) *rpc.Command {
 	return &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: ttlMS, Cut: s.LastReshard()}}}
 }
 
-// apply applies an entry with one section. Caller holds mu, as for all methods in this file.
+// apply applies an entry with one edge batch. Caller holds mu, as for all methods in this file.
 func (c *Core) apply(s *shard, edge, generation, first uint64, commands []byte) room.SectionResult {
 	c.index++
-	section := room.AppendSection(nil, edge, generation, first, commands)
-	applied, err := s.Apply(c.index, room.AppendEntry(nil, max(time.Now().Add(c.ahead).UnixMilli(), s.minTime), section), s.store)
+	edgeBatch := room.AppendSection(nil, edge, generation, first, commands)
+	applied, err := s.Apply(c.index, room.AppendEntry(nil, max(time.Now().Add(c.ahead).UnixMilli(), s.minTime), edgeBatch), s.store)
 	must(err)
 	effects := applied.(*room.Effects)
 	for _, u := range effects.Updates {

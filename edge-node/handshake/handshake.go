@@ -1,6 +1,6 @@
 // Package handshake makes new connections wait for their turn on the CPU before any cryptography,
 // so that a wave of arrivals does not delay the clients who are connected. The handshakes
-// themselves are left to crypto/tls and package transport. It also holds the connections of back
+// themselves are left to crypto/tls and package transport. It also delays the connections of back
 // ends until their first request.
 package handshake
 
@@ -19,17 +19,18 @@ import (
 )
 
 const (
-	// maxWait bounds the wait for a turn. It is when the SDKs give up. Closing earlier would only bring them back sooner.
+	// maxWait bounds the wait for a scheduler slot. It is when the SDKs give up. Closing earlier would only
+	// bring them back sooner.
 	maxWait = 5 * time.Second
 	// starvedAfter is how long a dropped handshake must have waited to prove a lack of CPU time. On an edge with spare
-	// time, even a scanner that hangs up at once has its turn sooner.
+	// time, even a scanner that hangs up at once gets its scheduler slot sooner.
 	starvedAfter = 500 * time.Millisecond
 
 	// scheduledPerCPU is how many handshakes per CPU may wait in the Scheduler. That is enough for two of its rounds.
 	scheduledPerCPU = 4
 
 	// The CPU time of a handshake. With TLS it is about half as much for ECDSA, and twice for RSA. That of QUIC includes
-	// the packets before and after it, which take no turns.
+	// the packets before and after it, which need no scheduler slot.
 	tlsCost   = time.Millisecond
 	quicCost  = 3 * time.Millisecond
 	plainCost = 50 * time.Microsecond
@@ -38,7 +39,7 @@ const (
 	tcpBytes  = 16 << 10
 	quicBytes = 64 << 10
 
-	// MaxBytes has room for 16,384 pending handshakes over TCP: what several CPUs finish within maxWait.
+	// MaxBytes is enough for 16,384 pending handshakes over TCP: what several CPUs finish within maxWait.
 	MaxBytes = 256 << 20
 
 	// A full edge completes this many handshakes a second, only to say where else to connect.
@@ -46,7 +47,7 @@ const (
 	fullBurst = 200
 )
 
-// A Scheduler hands out turns. *overload.Manager implements it.
+// A Scheduler hands out slots of CPU time. *overload.Manager implements it.
 type Scheduler interface {
 	Admit(ctx context.Context, class overload.Class, cost time.Duration) error
 	Yield()
@@ -120,7 +121,7 @@ func (g *Gate) free(element *list.Element) {
 	p.evict()
 }
 
-// terms say how the handshakes of a transport wait for their turn.
+// terms say how the handshakes of a transport wait for a scheduler slot.
 type terms struct {
 	cost     time.Duration
 	timeout  time.Duration
@@ -129,8 +130,9 @@ type terms struct {
 
 func (g *Gate) tcpTerms() terms { return terms{cost: tlsCost, timeout: g.maxWait} }
 
-// admit waits for a turn, and reports whether the handshake is still worth its cost. age is how long the client has already
-// waited, which counts towards the timeout. gone reports whether the client has disconnected; it is checked after each of the two waits.
+// admit waits for a scheduler slot, and reports whether the handshake is still worth its cost. age is how long the
+// client has already waited, which counts towards the timeout. gone reports whether the client has disconnected; it is
+// checked after each of the two waits.
 func (g *Gate) admit(ctx context.Context, t terms, age time.Duration, gone func() bool) bool {
 	arrivedAt := time.Now().Add(-age)
 	wait, cancel := context.WithTimeout(ctx, t.timeout-age)

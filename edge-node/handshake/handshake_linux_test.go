@@ -22,7 +22,7 @@ const hello = "\x16\x03\x01\x00\x05hello"
 type fixture struct {
 	net.Listener
 	gate                  *Gate
-	turns                 chan struct{}
+	slots                 chan struct{}
 	accepted              chan net.Conn
 	waiting, shed, failed atomic.Int32
 	starved               atomic.Int32
@@ -31,7 +31,7 @@ type fixture struct {
 func (f *fixture) Admit(ctx context.Context, _ overload.Class, _ time.Duration) error {
 	f.waiting.Add(1)
 	select {
-	case <-f.turns:
+	case <-f.slots:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -49,7 +49,7 @@ func start(t *testing.T, places int64, wait time.Duration) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture{turns: make(chan struct{}), accepted: make(chan net.Conn, 10)}
+	f := &fixture{slots: make(chan struct{}), accepted: make(chan net.Conn, 10)}
 	f.gate = NewGate(Options{Scheduler: f, MaxBytes: places * tcpBytes})
 	f.gate.maxWait = wait
 	f.Listener = f.gate.Listener(ln, func() { f.failed.Add(1) })
@@ -91,7 +91,7 @@ func wantClosed(t *testing.T, nc net.Conn) {
 	}
 }
 
-func TestPartialHelloTakesNoTurn(t *testing.T) {
+func TestPartialHelloTakesNoSlot(t *testing.T) {
 	f := start(t, 10, time.Hour)
 	slow := f.dial(t, hello[:7])
 	_ = f.dial(t, hello[:7]).Close()
@@ -100,9 +100,9 @@ func TestPartialHelloTakesNoTurn(t *testing.T) {
 	_, _ = io.WriteString(slow, hello[7:])
 	wantCount(t, "waiters", &f.waiting, 1)
 	if len(f.accepted) > 0 {
-		t.Fatal("accepted before its turn")
+		t.Fatal("accepted before its slot")
 	}
-	close(f.turns)
+	close(f.slots)
 	nc := <-f.accepted
 	defer nc.Close()
 	_ = slow.Close()
@@ -116,7 +116,7 @@ func TestClosedClientIsShed(t *testing.T) {
 	nc := f.dial(t, hello)
 	wantCount(t, "waiters", &f.waiting, 1)
 	_ = nc.Close()
-	close(f.turns)
+	close(f.slots)
 	wantCount(t, "shed handshakes", &f.shed, 1)
 }
 
@@ -142,7 +142,7 @@ func TestOnlyWaitingInVainIsStarvation(t *testing.T) {
 		arrive  func(context.Context, *Gate)
 		starved int32
 	}{
-		"no turn in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, func() bool { return false }) }, 1},
+		"no slot in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, func() bool { return false }) }, 1},
 		"gave up waiting": {func(ctx context.Context, g *Gate) {
 			g.admit(ctx, g.tcpTerms(), time.Second, func() bool { return true })
 		}, 1},
@@ -179,11 +179,11 @@ func TestBackEndPassesStalledGateOfFullEdge(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Clients get no turn.
+	// Clients get no slot.
 	clients := NewGate(Options{Scheduler: &fixture{}, Full: func() (overload.Reason, bool) { return overload.Memory, true }})
 	clients.rejections.SetBurst(0)
-	f := &fixture{turns: make(chan struct{})}
-	close(f.turns)
+	f := &fixture{slots: make(chan struct{})}
+	close(f.slots)
 	f.Listener = clients.SharedListener(ln, func() {}, backEndPort{}, NewGate(Options{Scheduler: f, MaxBytes: MaxBytes}))
 	defer f.Close()
 	timeout := time.AfterFunc(30*time.Second, func() { _ = f.Close() })

@@ -18,12 +18,12 @@ const (
 	// the handshakes of a round. So connections wait in the Gate, which can serve the newest first, and not in the
 	// kernel's backlog, which cannot.
 	acceptBatch = 32
-	// plainBatch is how many connections without TLS share a turn.
+	// plainBatch is how many connections without TLS share a scheduler slot.
 	plainBatch = 20
 )
 
 // Listener returns a listener to put below TLS. Its Accept returns a connection, unread, when the
-// ClientHello has arrived and it is that connection's turn. So a waiting connection has no TLS state,
+// ClientHello has arrived and the connection has got a scheduler slot. So a waiting connection has no TLS state,
 // and the server's deadlines start after the wait. failed is called for each connection that ends
 // without a ClientHello.
 func (g *Gate) Listener(ln net.Listener, failed func()) net.Listener {
@@ -100,7 +100,7 @@ func (l *listener) awaitHello(ctx context.Context, nc net.Conn) bool {
 }
 
 // Plain returns a listener for connections without TLS. Their handshakes cost about as much as
-// rejecting them, so they wait for their turn in the kernel's backlog. One goroutine at a time may
+// rejecting them, so they wait for a scheduler slot in the kernel's backlog. One goroutine at a time may
 // call Accept.
 func Plain(ln net.Listener, m *overload.Manager) net.Listener {
 	return &plainListener{Listener: ln, manager: m}

@@ -11,7 +11,7 @@ import (
 const lifoAfter = 500 * time.Millisecond
 
 // A queue is a semaphore with adaptive LIFO order. In a long FIFO queue, every client would get its
-// turn just before maxWait, and those on slow networks would time out after we had paid for them.
+// scheduler slot just before maxWait, and those on slow networks would time out after we had paid for them.
 type queue struct {
 	mu      sync.Mutex
 	free    int
@@ -40,7 +40,7 @@ type waiter struct {
 // acquire returns false if ctx ends first. Otherwise the caller must call release.
 //
 // A screened handshake was let in only because the queue was short enough for it. So once it is the oldest, newer ones do
-// not overtake it. If they did, a lasting wave would fill the queue with handshakes that never get a turn.
+// not overtake it. If they did, a lasting wave would fill the queue with handshakes that never get a scheduler slot.
 func (q *queue) acquire(ctx context.Context, screened bool) bool {
 	q.mu.Lock()
 	if q.free > 0 {
@@ -76,7 +76,7 @@ func (q *queue) acquire(ctx context.Context, screened bool) bool {
 	}
 }
 
-// release passes a slot on. served says whether its holder has had a turn on the CPU.
+// release lets the next waiter proceed. served says whether the handshake that leaves has had a scheduler slot.
 func (q *queue) release(served bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 )
 
 // A QUIC handshake has state while it waits, and its client gives up after 2.5 s of silence. So it begins only if its
-// turn will come soon.
+// scheduler slot will come soon.
 const (
 	// maxQUICWait is the expected wait from which new connections are refused.
 	maxQUICWait = time.Second
@@ -31,7 +31,7 @@ const (
 
 var errOverloaded = errors.New("this edge is overloaded; connect to another one")
 
-// QUIC returns a copy of config whose handshakes wait for their turn after the ClientHello.
+// QUIC returns a copy of config whose handshakes wait for a scheduler slot after the ClientHello.
 // config must have no GetConfigForClient.
 func (g *Gate) QUIC(config *tls.Config) *tls.Config {
 	config = config.Clone()
@@ -44,7 +44,7 @@ func (g *Gate) QUIC(config *tls.Config) *tls.Config {
 	return config
 }
 
-// admitQUIC waits for the turn of a QUIC handshake, and reports whether it has come in time.
+// admitQUIC waits for the scheduler slot of a QUIC handshake, and reports whether it has come in time.
 func (g *Gate) admitQUIC(ctx context.Context) bool {
 	ctx, release := g.reserve(ctx, quicBytes)
 	defer release()

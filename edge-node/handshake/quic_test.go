@@ -14,14 +14,14 @@ import (
 
 // A steadyCPU admits one handshake in each interval.
 type steadyCPU struct {
-	turns         <-chan time.Time
+	slots         <-chan time.Time
 	behind        bool
 	shed, starved atomic.Int32
 }
 
 func (s *steadyCPU) Admit(ctx context.Context, _ overload.Class, _ time.Duration) error {
 	select {
-	case <-s.turns:
+	case <-s.slots:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -53,7 +53,7 @@ func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cpu := &steadyCPU{turns: time.Tick(tc.handshake)}
+				cpu := &steadyCPU{slots: time.Tick(tc.handshake)}
 				gate := NewGate(Options{Scheduler: cpu, MaxBytes: MaxBytes})
 				gate.queue.free = scheduledPerCPU // steadyCPU is one CPU, whatever this machine has
 				screen := gate.Screen()
@@ -73,7 +73,7 @@ func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
 							if !gate.admitQUIC(t.Context()) {
 								dropped.Add(1)
 							} else if waited := time.Since(began); waited > clientTimeout {
-								t.Errorf("a handshake got its turn after %v, when its client had given up", waited)
+								t.Errorf("a handshake got its slot after %v, when its client had given up", waited)
 							}
 						})
 					}
@@ -84,7 +84,7 @@ func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
 					t.Errorf("%d of %d were refused, want refusals: %v", refused, tc.arrivals, tc.wantRefusals)
 				}
 				if got := dropped.Load(); got > tc.maxDropped {
-					t.Errorf("%d handshakes had begun and got no turn, want at most %d", got, tc.maxDropped)
+					t.Errorf("%d handshakes had begun and got no slot, want at most %d", got, tc.maxDropped)
 				}
 				if got, want := cpu.starved.Load(), refused+dropped.Load(); got != want {
 					t.Errorf("%d were reported as starved, want %d", got, want)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// On other systems a connection takes its turn as soon as it is accepted.
+// On other systems a connection takes its scheduler slot as soon as it is accepted.
 
 func awaitRecord(net.Conn) bool       { return true }
 func peerClosed(net.Conn) bool        { return false }

@@ -43,7 +43,7 @@ func TestAlarmResetsClass(t *testing.T) {
 	}
 	at = at.Add(6 * time.Minute)
 	if !classes.Estimate(here, true, at).Probe {
-		t.Error("nobody is to find out what holds now")
+		t.Error("nobody is to find out what applies now")
 	}
 	classes.Observe(here, 50, bracket, at)
 	if e := classes.Estimate(here, true, at); e.Interval == 0 {

@@ -210,7 +210,7 @@ func TestTroubleOfTheEdgeIsNoAlarm(t *testing.T) {
 	}
 }
 
-func TestThereIsRoomForSoManyClasses(t *testing.T) {
+func TestNumberOfClassesIsBounded(t *testing.T) {
 	classes := heartbeat.NewClasses(3)
 	for i := range 3 {
 		classes.Join(idle.Class{Network: strings.Repeat("n", i)}, true, start, 0.5)
@@ -220,7 +220,7 @@ func TestThereIsRoomForSoManyClasses(t *testing.T) {
 	}
 	classes.Leave(idle.Class{Network: "n"}, start)
 	if _, prober := classes.Join(here, true, start.Add(time.Second), 0.5); !prober {
-		t.Error("no room is made where nobody is")
+		t.Error("no space is made where nobody is")
 	}
 	members := 0
 	for _, c := range classes.List(100, start) {

@@ -49,7 +49,7 @@ func TestDisconnectIsConfirmedByRepetition(t *testing.T) {
 	}
 }
 
-// The saved state has no room for both a disconnect and the upper bound of the search.
+// The saved state has no space for both a disconnect and the upper bound of the search.
 func TestRestartDoesNotReopenSearch(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)
@@ -74,7 +74,7 @@ func TestKnownLimitIsTestedWithOneConnection(t *testing.T) {
 		disconnects = append(disconnects, w.now.Sub(start).Round(time.Hour)/time.Hour)
 	}
 	if len(disconnects) != 5 || !slices.Equal(disconnects[:2], []time.Duration{0, 0}) {
-		t.Errorf("cut in the hours %d, want twice at first, and then once for each of three tests", disconnects)
+		t.Errorf("disconnected in the hours %d, want twice at first, and then once for each of three tests", disconnects)
 	}
 }
 

@@ -34,7 +34,7 @@ type transit struct {
 
 	// Guarded by Room.mu.
 	hasOffset bool
-	offsetMS  int64 // the shard's time, less the time of day in its records
+	offsetMS  int64 // the shard's time, less the wall-clock time in its records
 }
 
 // observeTransit takes a block that has just arrived. Caller holds mu.

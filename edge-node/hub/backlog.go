@@ -47,7 +47,7 @@ type backlog struct {
 type page struct {
 	tail
 	usedAt time.Time // when it was read, or last used by History
-	pinned bool      // the members that have waited for it have not had their turn yet
+	pinned bool      // the members that have waited for it have not been served yet
 }
 
 // A catchUpKey identifies the members that can share a batch.

@@ -124,8 +124,8 @@ func (p *pageRead) wait(ctx context.Context) bool {
 	}
 }
 
-// run reads the page, caches it, and lets those who have waited continue. It returns after their
-// turn, so the read window also bounds the pinned pages.
+// run reads the page, caches it, and lets those who have waited continue. It returns only after they have been
+// served, so the read window also bounds the pinned pages.
 func (p *pageRead) run(ctx context.Context) {
 	r := p.room
 	b := p.backlog
@@ -168,7 +168,7 @@ func (p *pageRead) run(ctx context.Context) {
 		return
 	}
 
-	// This task is queued behind those of the waiters, so it runs after their turns have begun.
+	// This task is queued behind those of the waiters, so it runs after their tasks have begun.
 	served := make(chan struct{})
 	h.work.putLow(task{do: func() { close(served) }})
 	select {

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// batchesPerTurn bounds the writes to one member before the next has its turn.
-const batchesPerTurn = 16
+// batchesPerTask bounds the writes to one member before the next one is served.
+const batchesPerTask = 16
 
 // resume returns the member to the room's flushes if it has missed nothing. Otherwise it queues
 // the member for catchUp. Caller holds group.mu.
@@ -35,10 +35,10 @@ func (m *Member) isCurrent() bool {
 	return m.epoch == m.room.epoch && m.cursor >= m.room.flushedTo(m.tier())
 }
 
-// catchUp sends up to batchesPerTurn batches to a member that has missed messages, and queues it again if it needs
+// catchUp sends up to batchesPerTask batches to a member that has missed messages, and queues it again if it needs
 // more.
 func (m *Member) catchUp() {
-	// Flushes normally hold new messages back until a pending check of rights is done. They cannot when the tail
+	// Flushes normally delay new messages until a pending check of rights is done. They cannot when the tail
 	// overflows, so check the rights here before sending anything.
 	if m.awaitsRefresh() {
 		m.owner.RefreshRights(m)
@@ -51,8 +51,8 @@ func (m *Member) catchUp() {
 	}
 
 	m.sendMissedPushes() // a slow member may never become current
-	for i := range batchesPerTurn {
-		// The delivery age is recorded once per turn, and only if the edge has caused the delay.
+	for i := range batchesPerTask {
+		// The delivery age is recorded once per task, and only if the edge has caused the delay.
 		if !m.advance(m.delayed && i == 0) {
 			return
 		}

@@ -105,7 +105,7 @@ func (r *Room) flush() {
 
 	r.sample(f, head, now)
 	f.head = f.to
-	if f.samples != nil { // members that get every message must not hold the samples back
+	if f.samples != nil { // members that get every message must not delay the samples
 		f.head = head
 	}
 

@@ -222,8 +222,8 @@ func (h History) sourceOf(seq uint64) *tail {
 	return &p.tail
 }
 
-// findTime returns the seq of the first message in history at or after a time of day, or the head plus one. If the cached
-// messages do not tell, it returns a read instead. Caller holds Room.mu.
+// findTime returns the seq of the first message in history at or after a wall-clock time, or the head plus one. If the
+// cached messages do not tell, it returns a read instead. Caller holds Room.mu.
 func (h History) findTime(timeMS uint64) (seq uint64, missing *pageRead) {
 	r := h.room
 

@@ -85,11 +85,11 @@ func (c Config) withDefaults() Config {
 
 // A Hub has the rooms of one edge.
 type Hub struct {
-	cfg   Config
-	core  Core
-	log   *slog.Logger
-	guard func() *spam.Guard // made when the first spam rule needs it
-	met   *metrics
+	cfg         Config
+	core        Core
+	log         *slog.Logger
+	spamChecker func() *spam.Checker // made when the first spam rule needs it
+	met         *metrics
 
 	clock       atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
 	cachedBytes atomic.Int64 // bytes of all tails and backlogs
@@ -131,7 +131,7 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 		window:          readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
 		rooms:           make(map[string]*Room),
 		pendingPresence: make(map[*Room]struct{}),
-		guard:           sync.OnceValue(spam.NewGuard),
+		spamChecker:     sync.OnceValue(spam.NewChecker),
 	}
 	h.work = newQueue[task](&h.clock)
 	h.reads = newQueue[job](&h.clock)
@@ -216,11 +216,11 @@ type task struct {
 	do     func()
 }
 
-// joinsPerTask is how many joins a worker completes before other rooms have their turn. A reply with
+// joinsPerTask is how many joins a worker completes before other rooms are served. A reply with
 // recent messages costs as much as several writes.
 const joinsPerTask = 16
 
-// rightsPerTask is how many members' rights a worker checks before other rooms have their turn. Each may cost two
+// rightsPerTask is how many members' rights a worker checks before other rooms are served. Each may cost two
 // writes.
 const rightsPerTask = 128
 

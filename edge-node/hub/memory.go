@@ -6,9 +6,10 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-// A room caches messages in three forms. Its tail holds the newest ones, including those not yet flushed (sent to
-// members). Its backlog, for members that catch up, holds pages of history read from core, and batches encoded for sending.
-// Each of the three may use burstFactor × Config.TailBytes. With the defaults, that holds Config.Behind chat messages.
+// A room caches messages in three forms. Its tail contains the newest ones, including those not yet flushed (sent to
+// members). Its backlog, for members that catch up, contains pages of history read from core, and batches encoded for
+// sending. Each of the three may use burstFactor × Config.TailBytes. With the defaults, that is enough for
+// Config.Behind chat messages.
 const burstFactor = 4
 
 // shortOfMemory reports whether tails and backlogs must shrink.

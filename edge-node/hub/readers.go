@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A job reads from core, in its turn of the readWindow.
+// A job reads from core, when the readWindow admits it.
 type job func(context.Context)
 
 // A waitingJoin is a join that waits for a read from core.
@@ -28,7 +28,7 @@ func (h *Hub) await(m *Member) {
 
 // takeOverdueJoins removes and returns the joins that have waited for the readers for too long. It
 // does so only while reads from core fail. If they succeed, a long wait means that many
-// clients rejoin at once, and each is served in its turn.
+// clients rejoin at once, and each is served in order.
 func (h *Hub) takeOverdueJoins(now time.Time) (list []*Member) {
 	h.pendingMu.Lock()
 	defer h.pendingMu.Unlock()

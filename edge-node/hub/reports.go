@@ -10,7 +10,7 @@ import (
 )
 
 // An item of the review queue lists only its first reporters, and further reports change nothing. So when a crowd reports
-// a message, one report for each poll goes to core, and its result says whether it holds for the others too.
+// a message, one report for each poll goes to core, and its result says whether it applies to the others too.
 
 const (
 	// unsharedReports is how many reports of a message go to core at once. That many can fill its item's list.
@@ -93,15 +93,15 @@ func (s SharedReports) Send(ctx context.Context, m *rpc.Moderate, toLeader Repor
 			response, err := toLeader(ctx, m)
 			return sentReport{m, response}, err
 		})
-		if err != nil || sent.command == m || holdsForAll(sent.response.GetResult()) {
+		if err != nil || sent.command == m || appliesToAll(sent.response.GetResult()) {
 			return sent.response, err
 		}
 	}
 	return nil, ErrAskCore
 }
 
-// holdsForAll reports whether the result of a report does not depend on its reporter.
-func holdsForAll(res *rpc.Result) bool {
+// appliesToAll reports whether the result of a report does not depend on its reporter.
+func appliesToAll(res *rpc.Result) bool {
 	code := protocol.Code(res.GetCode())
 	messageIsMissing := code == protocol.NotFound || code == protocol.Trimmed || code == protocol.Future
 	return res.GetSameForAll() || messageIsMissing || code.Temporary()

@@ -58,14 +58,14 @@ type sampling struct {
 	retractions []retraction       // by ascending seq
 }
 
-// A sampler is the cursor that the members of a tier share, with a token bucket that holds
+// A sampler is the cursor that the members of a tier share, with a token bucket that has
 // the messages of one second.
 type sampler struct {
-	cursor   uint64 // at most Room.flushed
-	buffered []byte // if cursor < tail.base: the records in between that a sample must include
-	tokens   float64
-	filled   time.Time // when tokens were last added
-	nextTurn time.Time // no batch that leaves messages out is made before this
+	cursor       uint64 // at most Room.flushed
+	buffered     []byte // if cursor < tail.base: the records in between that a sample must include
+	tokens       float64
+	filled       time.Time // when tokens were last added
+	nextSampleAt time.Time // no batch that leaves messages out is made before this
 }
 
 // samples are the batches of one flush for the tiers.
@@ -78,7 +78,7 @@ type samples struct {
 func (r *Room) sample(f *flush, head uint64, now time.Time) {
 	policy := r.policyTier()
 	const never = time.Duration(math.MaxInt64)
-	wait := never // until the next turn of a sampler that holds messages back
+	wait := never // until the next sample of a sampler that delays messages
 	for t := everything + 1; t < byPolicy; t++ {
 		hasMembers := r.requestedTiers[t] != 0 || t == policy && r.requestedTiers[byPolicy] != 0
 		if !hasMembers {
@@ -98,7 +98,7 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 
 		s := r.sampling.samplers[t]
 		if s == nil {
-			s = &sampler{cursor: f.from, tokens: t.rate(), filled: now, nextTurn: now}
+			s = &sampler{cursor: f.from, tokens: t.rate(), filled: now, nextSampleAt: now}
 			r.sampling.samplers[t] = s
 		}
 
@@ -118,13 +118,13 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 		f.samples.batches[t] = batch
 
 		if s.cursor < head {
-			wait = min(wait, s.nextTurn.Sub(now))
+			wait = min(wait, s.nextSampleAt.Sub(now))
 		}
 	}
 
-	// A sampler that holds messages back needs another flush, even if no more arrive.
+	// A sampler that delays messages needs another flush, even if no more arrive.
 	switch {
-	case wait == never: // nothing is held back
+	case wait == never: // nothing is delayed
 	case r.sampling.timer == nil:
 		r.sampling.timer = time.AfterFunc(wait, r.flushBuffered)
 	default:
@@ -144,9 +144,9 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 	case t.covers(s.cursor) && float64(to-s.cursor) <= s.tokens: // within the rate: send everything
 		sample.Records, sample.Last = t.read(s.cursor, to, maxBatch)
 		sample.Ordinary = int(sample.Last - s.cursor)
-	case now.Before(s.nextTurn): // above the rate: hold the messages back until the next turn
+	case now.Before(s.nextSampleAt): // above the rate: delay the messages until the next sample
 		return sample
-	default: // the turn has come: send a sample, and forget the buffered records that it covers
+	default: // the next sample is due: send it, and forget the buffered records that it covers
 		sample = s.take(t, to, int(s.tokens), maxBatch)
 		_, s.buffered, _ = protocol.SplitAtSeq(s.buffered, sample.Last+1)
 		if len(s.buffered) == 0 {
@@ -156,9 +156,9 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 
 	s.cursor = sample.Last
 	s.tokens = max(0, s.tokens-float64(sample.Ordinary))
-	s.nextTurn = now
+	s.nextSampleAt = now
 	if s.cursor == to { // otherwise the batch is full, and the rest follows immediately
-		s.nextTurn = now.Add(sampleEvery)
+		s.nextSampleAt = now.Add(sampleEvery)
 	}
 	return sample
 }

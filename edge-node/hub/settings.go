@@ -70,8 +70,8 @@ func (t *PolicyTable) Spam(policy *rpc.Policy, s *Settings) *spam.Rules {
 	return c.rules
 }
 
-// Guard returns the edge's memory of repeated texts and of users whose messages were stopped.
-func (h *Hub) Guard() *spam.Guard { return h.guard() }
+// SpamChecker returns the edge's memory of repeated texts and of users whose messages were stopped.
+func (h *Hub) SpamChecker() *spam.Checker { return h.spamChecker() }
 
 // Settings returns the room's settings. They are known once Policy is not nil.
 func (r *Room) Settings() *Settings { return r.settings.Load() }
@@ -157,7 +157,7 @@ func (r *Room) setReview(current *wire.ReviewState) {
 	r.requestRefresh(func(f *refresh) { f.review = true })
 }
 
-// countRepeats passes the messages after a seq to the spam guard, so that it also counts repeats that were sent
+// countRepeats passes the messages after a seq to the spam checker, so that it also counts repeats that were sent
 // through other edges. Caller holds mu, so that no member can get a message, and repeat it, before it is counted.
 func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 	table := r.hub.policies.Load()
@@ -172,7 +172,7 @@ func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 	_ = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, record []byte) bool { // the tail has checked them
 		if seq > after && mark.Retracts == 0 && !mark.Moderator {
 			_, text := protocol.RecordBody(record)
-			r.hub.Guard().Saw(rules, r.name, string(protocol.RecordSender(record)), text, now)
+			r.hub.SpamChecker().Saw(rules, r.name, string(protocol.RecordSender(record)), text, now)
 		}
 		return true
 	})

@@ -259,7 +259,7 @@ func (t *tail) record(seq uint64) []byte {
 	return c.part(seq-1, seq)
 }
 
-// lastBefore returns the seq and the time of the newest message before a time of day. Both are 0 if the tail has none.
+// lastBefore returns the seq and the time of the newest message before a wall-clock time. Both are 0 if the tail has none.
 func (t *tail) lastBefore(timeMS uint64) (seq, seqTimeMS uint64) {
 	timeOf := func(seq uint64) uint64 { return uint64(t.timeOf(seq).UnixMilli()) }
 	earlier := sort.Search(t.count, func(i int) bool { return timeOf(t.base+1+uint64(i)) >= timeMS })

@@ -6,10 +6,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
-// Counter bounds how many things each key may hold at the same time, for example
+// Counter bounds how many things each key may use at the same time, for example
 // connections per address.
 //
-// Keys that hold nothing are not stored. If maxKeys keys hold something, a new key is
+// Keys that use nothing are not stored. If maxKeys keys use something, a new key is
 // refused, so memory is bounded.
 type Counter struct {
 	// Set by NewCounter, never changed.
@@ -26,7 +26,7 @@ type counterStripe struct {
 	_      [64]byte         // keeps neighbours' locks off this cache line
 }
 
-// NewCounter returns a counter that allows each key to hold up to limit. A limit of 0 or
+// NewCounter returns a counter that allows each key to use up to limit. A limit of 0 or
 // less allows everything. maxKeys is rounded up to a multiple of the number of stripes.
 func NewCounter(limit, maxKeys int) *Counter {
 	c := &Counter{limit: int32(min(limit, 1<<31-1)), maxKeys: perStripe(maxKeys)}
@@ -71,7 +71,7 @@ func (c *Counter) Release(key string) {
 	}
 }
 
-// Count returns how many the key holds.
+// Count returns how many the key uses.
 func (c *Counter) Count(key string) int {
 	s := &c.stripe[stripeOf(key)]
 	s.mu.Lock()

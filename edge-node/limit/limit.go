@@ -1,4 +1,4 @@
-// Package limit has limits per key: for rates, and for how many things a key holds at the
+// Package limit has limits per key: for rates, and for how many things a key uses at the
 // same time. The number of keys is not limited, but the memory is. The package does not
 // know what a key is (an address, a user, a room), or what happens to a refused request.
 package limit
@@ -26,7 +26,7 @@ const slowest = 365 * 24 * time.Hour
 
 var seed = maphash.MakeSeed()
 
-// Table has a token bucket per key. A bucket holds up to burst tokens and gains rate
+// Table has a token bucket per key. A bucket has up to burst tokens and gains rate
 // tokens per second. A key that is not in the table has a full bucket.
 //
 // The table stores at most maxKeys keys. When it is full, a new key replaces one whose

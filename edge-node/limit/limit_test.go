@@ -153,7 +153,7 @@ func TestCounter(t *testing.T) {
 	c.Release("a")
 	c.Release("a")
 	if c.Count("a") != 0 {
-		t.Error("the key still holds something")
+		t.Error("the key still uses something")
 	}
 	unlimited := limit.NewCounter(0, 1)
 	for range 3 {
@@ -173,7 +173,7 @@ func TestCounterIsBoundedByKeys(t *testing.T) {
 		}
 	}
 	if len(counts) != keys {
-		t.Errorf("%d keys hold something, want %d", len(counts), keys)
+		t.Errorf("%d keys use something, want %d", len(counts), keys)
 	}
 	for _, key := range counts {
 		c.Release(key)

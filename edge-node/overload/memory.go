@@ -24,7 +24,7 @@ const (
 	Critical          // also close the connections that use the most memory
 )
 
-// Thresholds, in percent of the budget. The rest is room for garbage.
+// Thresholds, in percent of the budget. The rest is left for garbage.
 const (
 	normalBelow  = 75 // High ends here, so that it does not flap
 	highFrom     = 80
@@ -65,7 +65,7 @@ type MemoryOptions struct {
 	Foreign func() int64
 	// DropCaches is called repeatedly under pressure.
 	DropCaches func()
-	// Evict closes connections that hold about this many bytes together, and returns their number.
+	// Evict closes connections that use about this many bytes together, and returns their number.
 	Evict    func(bytes int64) int
 	Log      *slog.Logger
 	Registry prometheus.Registerer
@@ -176,7 +176,7 @@ func (mm *MemoryMonitor) check() usage {
 		mm.nextEvict = time.Now().Add(evictEvery)
 		mm.manager.Shed(Chat, Memory, n)
 		if n > 0 {
-			log.Warn("closed the connections that held the most memory", "connections", n)
+			log.Warn("closed the connections that used the most memory", "connections", n)
 		}
 	}
 	return u

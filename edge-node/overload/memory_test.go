@@ -88,7 +88,7 @@ func TestRuntimeMemoryLimit(t *testing.T) {
 		embedded            bool
 	}{
 		"budget minus sockets": {initial: 500, live: 10, want: 70},
-		"room for garbage":     {initial: 500, live: 80, want: 88},
+		"space for garbage":    {initial: 500, live: 80, want: 88},
 		"GOMEMLIMIT is lower":  {initial: 50, live: 10, want: 50},
 		"embedded":             {initial: 500, live: 10, want: 500, embedded: true},
 	} {

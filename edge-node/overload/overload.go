@@ -34,7 +34,7 @@ type Reason uint8
 
 // The reasons.
 const (
-	CPU        Reason = iota // it has waited too long for its turn
+	CPU        Reason = iota // it has waited too long for a scheduler slot
 	Memory                   // the process is near its memory budget
 	Queue                    // a queue is full, or its room has used its share of one
 	Stale                    // something newer has replaced it
@@ -80,27 +80,27 @@ func (m *Manager) Close() {
 	}
 }
 
-// Admit waits until it is the turn of work that needs about cost of CPU time, or until ctx ends.
+// Admit waits until there is a scheduler slot for work that needs about cost of CPU time, or until ctx ends.
 // There is nothing to release, so the work may block afterwards. The caller must hold no lock.
 func (m *Manager) Admit(ctx context.Context, class Class, cost time.Duration) error {
-	if m == nil || m.cpu.take(cost) || m.cpu.wait(ctx.Done(), turn{queue: requestQueue(class), cost: cost}) {
+	if m == nil || m.cpu.take(cost) || m.cpu.wait(ctx.Done(), slot{queue: requestQueue(class), cost: cost}) {
 		return nil
 	}
 	return ctx.Err()
 }
 
-// maxRequestWait bounds how long a request waits for its turn. Callers time out after five seconds or more.
+// maxRequestWait bounds how long a request waits for a scheduler slot. Callers time out after five seconds or more.
 const maxRequestWait = 3 * time.Second
 
-// AdmitRequest waits up to maxRequestWait for the turn of work that its caller can retry. If the work is not admitted,
-// it counts it as shed and returns false.
+// AdmitRequest waits up to maxRequestWait for a scheduler slot for work that its caller can retry. If the work is not
+// admitted, it counts it as shed and returns false.
 func (m *Manager) AdmitRequest(ctx context.Context, class Class, cost time.Duration) bool {
 	if m == nil || m.cpu.take(cost) {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxRequestWait)
 	defer cancel()
-	admitted := m.cpu.wait(ctx.Done(), turn{queue: requestQueue(class), cost: cost})
+	admitted := m.cpu.wait(ctx.Done(), slot{queue: requestQueue(class), cost: cost})
 	if !admitted {
 		m.Shed(class, CPU, 1)
 	}
@@ -122,12 +122,12 @@ func (m *Manager) Reserve(queue *Shares, from Source, size int) bool {
 	return false
 }
 
-// Yield waits for the next round. A worker that takes no turns calls it every few milliseconds,
+// Yield waits for the next round. A worker that requests no slots calls it every few milliseconds,
 // because Go hardly polls the network while any goroutine is runnable.
 func (m *Manager) Yield() {
 	if m != nil {
-		// A turn without cost in the most important queue returns as soon as possible.
-		m.cpu.wait(nil, turn{queue: lightQueue(Moderation)})
+		// A slot without cost in the most important queue returns as soon as possible.
+		m.cpu.wait(nil, slot{queue: lightQueue(Moderation)})
 	}
 }
 

@@ -2,7 +2,7 @@ package overload
 
 import "time"
 
-// A Pacer makes writes over QUIC take turns. It implements transport.Pacer.
+// A Pacer makes writes over QUIC wait for scheduler slots. It implements transport.Pacer.
 //
 // Pacing begins when connected clients have to wait, and lasts while the writes themselves do. That can be long after the
 // overload, because each message to a large room fills their queue for a moment. So it is no sign of overload.
@@ -11,13 +11,13 @@ type Pacer struct{ manager *Manager }
 // Pacer returns the pacer of an edge.
 func (m *Manager) Pacer() Pacer { return Pacer{m} }
 
-// Behind reports whether writes must take turns.
+// Behind reports whether writes must wait for scheduler slots.
 func (p Pacer) Behind() bool { return p.manager != nil && p.manager.pacing.Load() }
 
-// AwaitWrite waits for the turn of a write to a connected client. Writes have a queue of their own, so they do not delay
-// the commands of other clients.
+// AwaitWrite waits for the scheduler slot of a write to a connected client. Writes have a queue of their own, so they
+// do not delay the commands of other clients.
 func (p Pacer) AwaitWrite(cost time.Duration) {
 	if m := p.manager; m != nil && !m.cpu.take(cost) {
-		m.cpu.wait(nil, turn{queue: writeQueue(Chat), cost: cost})
+		m.cpu.wait(nil, slot{queue: writeQueue(Chat), cost: cost})
 	}
 }

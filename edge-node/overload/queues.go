@@ -17,7 +17,7 @@ const (
 // queue for single requests, and the heavy queue for connections that flood, so that these delay only each other. The
 // command queue is for light connections' commands without a room, such as pings. Rooms take turns within a queue, so
 // in the light queue the commands of all clients together would get only the share of one room. The write queue is
-// for deliveries that a Pacer holds back.
+// for deliveries that a Pacer delays.
 type queueID uint8
 
 const queuesPerClass = 5
@@ -36,17 +36,17 @@ func (id queueID) weight() int64 {
 	return weights[class]
 }
 
-// A turn is a request to run.
-type turn struct {
+// A slot is a request to the scheduler for an amount of CPU time.
+type slot struct {
 	queue     queueID
 	room      string
 	cost      time.Duration
-	continues bool // it finishes the work of the flow's last turn, so it goes first
+	continues bool // it finishes the work of the flow's last slot, so it goes first
 }
 
-// A waiter is work that waits for its turn.
+// A waiter is work that waits for its slot.
 type waiter struct {
-	turn
+	slot
 	since    time.Time
 	admitted chan struct{}
 	position Position
@@ -73,7 +73,7 @@ func (q *queues) remove(w *waiter) bool { return q[w.queue].waiters.Remove(w.pos
 // front returns the next waiter of a queue, or nil.
 func (q *queues) front(id queueID) *waiter { return q[id].waiters.Peek() }
 
-// next returns the waiter whose turn it is, or nil.
+// next returns the waiter that gets the next slot, or nil.
 func (q *queues) next() (next *waiter) {
 	for id := range queueID(len(q)) {
 		if w := q.front(id); w != nil && (next == nil || q[id].debt < q[next.queue].debt) {

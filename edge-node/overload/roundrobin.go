@@ -6,13 +6,13 @@ import "container/list"
 // The zero value is empty. It has no lock.
 type RoundRobin[T any] struct {
 	rooms map[string]*roomQueue // never has an empty one
-	turns list.List             // of *roomQueue
+	order list.List             // of *roomQueue
 }
 
 type roomQueue struct {
 	name  string
 	items list.List
-	turn  *list.Element
+	place *list.Element
 }
 
 // A Position identifies an item in a RoundRobin.
@@ -29,7 +29,7 @@ func (r *RoundRobin[T]) Push(room string, item T) Position {
 			r.rooms = map[string]*roomQueue{}
 		}
 		q = &roomQueue{name: room}
-		q.turn = r.turns.PushBack(q)
+		q.place = r.order.PushBack(q)
 		r.rooms[room] = q
 	}
 	return Position{q, q.items.PushBack(item)}
@@ -38,21 +38,21 @@ func (r *RoundRobin[T]) Push(room string, item T) Position {
 // MoveToFront makes an item the next one.
 func (r *RoundRobin[T]) MoveToFront(p Position) {
 	p.room.items.MoveToFront(p.item)
-	r.turns.MoveToFront(p.room.turn)
+	r.order.MoveToFront(p.room.place)
 }
 
 // Peek returns the next item, or the zero value.
 func (r *RoundRobin[T]) Peek() (item T) {
-	if turn := r.turns.Front(); turn != nil {
-		item = turn.Value.(*roomQueue).items.Front().Value.(T)
+	if front := r.order.Front(); front != nil {
+		item = front.Value.(*roomQueue).items.Front().Value.(T)
 	}
 	return item
 }
 
 // Pop removes the next item, which must exist.
 func (r *RoundRobin[T]) Pop() T {
-	item, q := r.Peek(), r.turns.Front().Value.(*roomQueue)
-	r.turns.MoveToBack(q.turn)
+	item, q := r.Peek(), r.order.Front().Value.(*roomQueue)
+	r.order.MoveToBack(q.place)
 	r.Remove(Position{q, q.items.Front()})
 	return item
 }
@@ -67,7 +67,7 @@ func (r *RoundRobin[T]) Remove(p Position) bool {
 		return false
 	}
 	if q.items.Len() == 0 {
-		r.turns.Remove(q.turn)
+		r.order.Remove(q.place)
 		delete(r.rooms, q.name)
 	}
 	return true

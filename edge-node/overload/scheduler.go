@@ -55,8 +55,8 @@ func (s *scheduler) take(cost time.Duration) bool {
 }
 
 // wait queues work, and reports whether it was admitted before cancel was closed.
-func (s *scheduler) wait(cancel <-chan struct{}, t turn) (admitted bool) {
-	w := &waiter{turn: t, since: time.Now(), admitted: make(chan struct{})}
+func (s *scheduler) wait(cancel <-chan struct{}, t slot) (admitted bool) {
+	w := &waiter{slot: t, since: time.Now(), admitted: make(chan struct{})}
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()

@@ -14,7 +14,7 @@ func TestQueuesShareByWeight(t *testing.T) {
 	var q queues
 	for class := range numClasses {
 		for range 3000 {
-			q.push(&waiter{turn: turn{queue: heavyQueue(class), cost: time.Millisecond}})
+			q.push(&waiter{slot: slot{queue: heavyQueue(class), cost: time.Millisecond}})
 		}
 	}
 	var got [numClasses]int
@@ -22,7 +22,7 @@ func TestQueuesShareByWeight(t *testing.T) {
 		got[q.pop().queue/queuesPerClass]++
 	}
 	if want := [...]int{2560, 640, 160, 40, 5}; got != want {
-		t.Errorf("turns by class: %v, want %v", got, want)
+		t.Errorf("slots by class: %v, want %v", got, want)
 	}
 }
 
@@ -30,20 +30,20 @@ func TestQuietFlowOvertakesFloods(t *testing.T) {
 	const cost = 8 * time.Microsecond
 	var flood, quiet Flow
 	var q queues
-	turns := 0
+	slots := 0
 	for i := range int64(10_000) {
 		if next := flood.charge(Source{Class: Chat}, cost, i*int64(cost)); next.cost > 0 && i > 200 {
-			turns++
-			q.push(&waiter{turn: next})
+			slots++
+			q.push(&waiter{slot: next})
 		}
 	}
-	if turns > 80 {
-		t.Errorf("a flood needed %d turns for 80 ms of work", turns)
+	if slots > 80 {
+		t.Errorf("a flood needed %d slots for 80 ms of work", slots)
 	}
 	for i := range int64(50) {
 		q.pop()
 		next := quiet.charge(Source{Class: Chat}, cost, i*int64(50*time.Millisecond))
-		w := &waiter{turn: next}
+		w := &waiter{slot: next}
 		q.push(w)
 		if q.pop() != w {
 			t.Fatalf("frame %d of a quiet connection waits behind a flood", i)
@@ -55,7 +55,7 @@ func TestCrowdDelaysOnlyItsOwnRoom(t *testing.T) {
 	const now = int64(time.Hour)
 	var q queues
 	request := func(f *Flow, room string) *waiter {
-		w := &waiter{turn: f.charge(Source{Chat, room}, minTurn, now)}
+		w := &waiter{slot: f.charge(Source{Chat, room}, minSlot, now)}
 		q.push(w)
 		return w
 	}
@@ -78,7 +78,7 @@ func TestPingsDoNotWaitForEveryRoom(t *testing.T) {
 	const pings, rooms = 400, 1000
 	var q queues
 	request := func(room string) {
-		q.push(&waiter{turn: new(Flow).charge(Source{Chat, room}, minTurn, int64(time.Hour))})
+		q.push(&waiter{slot: new(Flow).charge(Source{Chat, room}, minSlot, int64(time.Hour))})
 	}
 	for i := range rooms {
 		request(strconv.Itoa(i))
@@ -86,16 +86,16 @@ func TestPingsDoNotWaitForEveryRoom(t *testing.T) {
 	for range pings {
 		request("")
 	}
-	turns := 0
-	for left := pings; left > 0; turns++ {
+	slots := 0
+	for left := pings; left > 0; slots++ {
 		if w := q.pop(); w.room == "" {
 			left--
 		} else {
 			request(w.room)
 		}
 	}
-	if turns > 2*pings {
-		t.Errorf("the last ping has waited for %d turns, want at most %d", turns, 2*pings)
+	if slots > 2*pings {
+		t.Errorf("the last ping has waited for %d slots, want at most %d", slots, 2*pings)
 	}
 }
 
@@ -116,9 +116,9 @@ func TestSchedulerAdmitsOneRoundAtATime(t *testing.T) {
 	var wg sync.WaitGroup
 	var admitted atomic.Int32
 	for range 1000 {
-		wg.Go(func() { s.wait(cancelled.Done(), turn{queue: heavyQueue(Bulk), cost: roundTime}) })
+		wg.Go(func() { s.wait(cancelled.Done(), slot{queue: heavyQueue(Bulk), cost: roundTime}) })
 		wg.Go(func() {
-			if s.wait(nil, turn{queue: heavyQueue(Chat), cost: roundTime}) {
+			if s.wait(nil, slot{queue: heavyQueue(Chat), cost: roundTime}) {
 				admitted.Add(1)
 			}
 			s.mu.Lock()
@@ -133,12 +133,12 @@ func TestSchedulerAdmitsOneRoundAtATime(t *testing.T) {
 	if admitted.Load() != 1000 || s.starting != 0 || s.queues.next() != nil {
 		t.Errorf("%d admitted, %d starting", admitted.Load(), s.starting)
 	}
-	if !s.wait(nil, turn{queue: heavyQueue(Chat), cost: time.Hour}) {
+	if !s.wait(nil, slot{queue: heavyQueue(Chat), cost: time.Hour}) {
 		t.Error("a closed scheduler has rejected work")
 	}
 }
 
-func TestSharesLeaveRoomForOthers(t *testing.T) {
+func TestSharesLeaveSpaceForOthers(t *testing.T) {
 	s := Shares{Limit: 1600}
 	for _, tt := range []struct {
 		from Source

@@ -5,7 +5,7 @@ import "sync"
 // ceilings say how full a queue may be, in sixteenths of its limit, before it rejects a class. Bulk stops at half.
 var ceilings = [numClasses]int{Moderation: 16, Site: 15, Chat: 14, Arrival: 14, Bulk: 8}
 
-// A source is quiet while it holds at most 1/quietShare of a queue. For all other sources the ceiling is one sixteenth
+// A source is quiet while it occupies at most 1/quietShare of a queue. For all other sources the ceiling is one sixteenth
 // lower. That reserves space for quiet rooms even while hundreds of others flood.
 const quietShare = 1024
 
@@ -15,9 +15,9 @@ type Source struct {
 	Room  string // empty for work that belongs to no room
 }
 
-// Shares divides a bounded queue among sources: none may hold more than is still free below the ceiling of its class
+// Shares divides a bounded queue among sources: none may occupy more than is still free below the ceiling of its class
 // (Choudhury and Hahne's dynamic threshold, 1998). So one source gets about half, two get a third each, and
-// one that holds nothing finds room. Any goroutine may use it.
+// one that occupies nothing finds space. Any goroutine may use it.
 type Shares struct {
 	Limit int // in the caller's unit; never changed
 

@@ -41,7 +41,7 @@ func (e wakeupEnd) Read(p []byte) (n int, err error) {
 	return n, errors.Join(closed, err)
 }
 
-// Write never waits, because the socket holds at most one byte.
+// Write never waits, because the socket contains at most one byte.
 func (e wakeupEnd) Write(p []byte) (n int, err error) {
 	closed := e.raw.Control(func(fd uintptr) { n, err = socket.Write(fd, p) })
 	return n, errors.Join(closed, err)

@@ -69,7 +69,7 @@ func (p *Planner) Arrived(now Time, previous Mark, fromOtherEdge bool) Mark {
 	return Mark{At: now, Moves: min(previous.Moves, maxMoves-1) + 1}
 }
 
-// A Client has the facts that decide whether a connection is asked to move.
+// A Client has the attributes that decide whether a connection is asked to move.
 type Client struct {
 	Mark      Mark
 	Published Time // when it last published

@@ -272,7 +272,7 @@ func TestOperationsWaitForTheirLevel(t *testing.T) {
 func TestModerationFeedIsOnlyForCurrentModerators(t *testing.T) {
 	feed := protocol.FeedRoom(lobby)
 	join := func(f *fixture, c *auth.Claims, _ string) *protocol.Error {
-		return (&FeedGuard{svc: f.svc, room: lobby}).check(f.t.Context(), c)
+		return (&FeedAuthoriser{svc: f.svc, room: lobby}).check(f.t.Context(), c)
 	}
 
 	for name, op := range map[string]operation{"history": operations["history"], "look": operations["look"], "join": {run: join}} {
@@ -295,7 +295,7 @@ func TestModerationFeedIsOnlyForCurrentModerators(t *testing.T) {
 	}
 }
 
-// A feedReader reports the calls of its guard.
+// A feedReader reports the calls of its authoriser.
 type feedReader chan string
 
 func (r feedReader) Enter(*protocol.Error) { r <- "enter" }
@@ -303,7 +303,7 @@ func (r feedReader) Expel(*protocol.Error) { r <- "expel" }
 func (r feedReader) Refresh()              { r <- "refresh" }
 func (feedReader) Present() bool           { return true }
 
-func TestFeedGuardNoticesLossOfAccess(t *testing.T) {
+func TestFeedAuthoriserNoticesLossOfAccess(t *testing.T) {
 	for want, revoke := range map[string]func(*fixture){
 		"expel":   func(f *fixture) { f.sanction(protocol.Ban, "ann") },
 		"refresh": func(f *fixture) { f.configure(&wire.Settings{Moderators: []string{"bob"}}) },
@@ -311,7 +311,7 @@ func TestFeedGuardNoticesLossOfAccess(t *testing.T) {
 		withService(t, want, func(f *fixture) {
 			f.configure(&wire.Settings{Moderators: []string{"ann"}})
 			reader := make(feedReader, 10)
-			(&FeedGuard{svc: f.svc, room: lobby}).Start(request{member()}, reader)
+			(&FeedAuthoriser{svc: f.svc, room: lobby}).Start(request{member()}, reader)
 			<-reader
 
 			revoke(f)
@@ -319,7 +319,7 @@ func TestFeedGuardNoticesLossOfAccess(t *testing.T) {
 			select {
 			case got := <-reader:
 				if got != want {
-					f.t.Errorf("the guard called %s, want %s", got, want)
+					f.t.Errorf("the authoriser called %s, want %s", got, want)
 				}
 			case <-time.After(2 * banCheckEvery):
 				f.t.Error("the reader stays in the feed")

@@ -138,7 +138,7 @@ func TestCrowdOfRefusalsIsBounded(t *testing.T) {
 	}
 }
 
-// A rate_limited would hold up the moderator's later messages too, until the crowd has had its turns.
+// A rate_limited would delay the moderator's later messages too, until the crowd has been served.
 func TestModeratorDoesNotWaitForACrowdOfRefusals(t *testing.T) {
 	withService(t, "too large", func(f *fixture) {
 		f.setPolicy(func(p *rpc.Policy) {

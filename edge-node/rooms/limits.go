@@ -24,7 +24,7 @@ const (
 	maxSlowRooms  = 10_000  // rooms without members here whose slow mode is remembered
 	maxUserTables = 64      // different user rates in policies; each has a table
 
-	// sharersPerRead times Limits.Reads requests may wait for pages that the hub shares. Each holds only a goroutine. With
+	// sharersPerRead times Limits.Reads requests may wait for pages that the hub shares. Each needs only a goroutine. With
 	// the default, that allows one room over 5,000 pages a second, even if core is 150 ms away.
 	sharersPerRead = 32
 )

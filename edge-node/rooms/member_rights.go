@@ -13,7 +13,7 @@ type Entry struct {
 	Rank    rpc.Rank
 	History bool // the user may read the history
 	Policy  *rpc.Policy
-	Feed    *FeedGuard // nil unless the room is a moderation feed
+	Feed    *FeedAuthoriser // nil unless the room is a moderation feed
 }
 
 // MayJoin checks a join, as far as that is possible without waiting.
@@ -25,9 +25,9 @@ func (s *Service) MayJoin(c Caller, name string) (Entry, *protocol.Error) {
 
 	entry := Entry{Policy: a.room.Policy}
 	if a.room.Feed {
-		// The guard loads the room's settings, and checks again.
+		// The authoriser loads the room's settings, and checks again.
 		a = *a.bestCase()
-		entry.Feed = &FeedGuard{svc: s, room: a.room.Name}
+		entry.Feed = &FeedAuthoriser{svc: s, room: a.room.Name}
 	}
 
 	decision, err := a.check(rights.Join, rights.Target{})
@@ -51,7 +51,7 @@ var abilities = [...]struct {
 
 // RightsIn returns a member's rights in a room, or an error if the member may not be there. The argument feed is
 // Entry.Feed from MayJoin: nil unless the room is a moderation feed.
-func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, feed *FeedGuard) (hub.Rights, *protocol.Error) {
+func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, feed *FeedAuthoriser) (hub.Rights, *protocol.Error) {
 	a := s.newAccess(claims, r.Name(), r.Name(), r)
 	if feed != nil {
 		a = feed.access(claims)

@@ -19,8 +19,8 @@ const (
 // pageRetries spreads the retries of refused requests for pages. A refusal costs a third as much as a page, so a crowd
 // that came back after a fixed wait would leave no CPU time for the pages.
 type pageRetries struct {
-	mu       sync.Mutex // guards the field below
-	lastTurn time.Time
+	mu        sync.Mutex // guards the field below
+	lastRetry time.Time
 }
 
 // refuse returns the refusal of a request, with a wait that grows with the number of refused ones.
@@ -28,9 +28,9 @@ func (r *pageRetries) refuse(now time.Time) *protocol.Error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	wait := max(r.lastTurn.Sub(now), 0) + pageRetrySpacing
+	wait := max(r.lastRetry.Sub(now), 0) + pageRetrySpacing
 	if wait <= maxPageRetryWait {
-		r.lastTurn = now.Add(wait)
+		r.lastRetry = now.Add(wait)
 	} else {
 		wait = maxPageRetryWait/2 + rand.N(maxPageRetryWait/2)
 	}

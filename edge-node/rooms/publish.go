@@ -160,7 +160,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 		v = svc.evaluate(d, tooSoon != nil, now)
 	}
 
-	out := upstream.Publish{Room: d.room, Deadline: now.Add(s.Timeout(p) - d.waited), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Class: d.class}
+	out := upstream.Publish{Room: d.room, Deadline: now.Add(s.Timeout(p) - d.waited), Owner: s, ID: p.ID, Order: p.Order, ReceivedAt: now, Class: d.class}
 	out.Sender = &s.upstream
 	if tooSoon != nil {
 		out.Class = overload.Bulk // core will probably refuse it
@@ -170,9 +170,9 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 		out.Policy = d.policy
 	}
 
-	// Publishes with the same Line stay in order even if one of them fails.
+	// Publishes with the same OrderingKey stay in order even if one of them fails.
 	if p.Order != 0 || s.isRequest {
-		out.Line = s
+		out.OrderingKey = s
 	}
 
 	s.mu.Lock()
@@ -276,7 +276,7 @@ func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
 func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 	svc := s.svc
 	svc.met.published.Inc()
-	took := time.Since(p.Taken)
+	took := time.Since(p.ReceivedAt)
 	s.meter.Accepted(took)
 	traceID := svc.tracer.end(p, r, protocol.OK, took)
 	trace.Observe(svc.met.publishing, took.Seconds(), traceID)
@@ -307,7 +307,7 @@ func (s *Sender) refuseLocked(p *upstream.Publish, err *protocol.Error) {
 	}
 
 	s.CountRefusal(err)
-	s.svc.tracer.end(p, nil, err.Code, time.Since(p.Taken))
+	s.svc.tracer.end(p, nil, err.Code, time.Since(p.ReceivedAt))
 	s.publisher.Settled(p.ID, p.Room, p.Order, Outcome{Err: err})
 	if err.Code.Temporary() {
 		s.refuseQueue(p.Room)

@@ -45,7 +45,7 @@ type queuedPublish struct {
 	backEnd bool
 	profile []byte
 	class   overload.Class  // of the message
-	source  overload.Source // for the memory that it holds
+	source  overload.Source // for the memory that it uses
 	size    int
 	final   bool          // the message cannot be a retry and its sender's role is known, so a refusal may skip the look-up
 	trace   trace.Context // for the external checks
@@ -110,7 +110,7 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 	return nil
 }
 
-// reserve counts a publish as waiting, if there is room for it. Caller holds the sender's mu.
+// reserve counts a publish as waiting, if there is capacity for it. Caller holds the sender's mu.
 func (j *queuedPublish) reserve() *protocol.Error {
 	s := j.sender
 	if s.waitingBytes+j.size > s.maxWaiting || !s.svc.overload.Reserve(&s.svc.waitingBytes, j.source, j.size) {

@@ -133,7 +133,7 @@ func (s *Service) readSharedHistory(ctx context.Context, c Caller, call *call, r
 	if !history.Sync(ctx, req) {
 		return nil, nil
 	}
-	// Sync releases many requests at once, so they take their turns for the CPU afterwards.
+	// Sync releases many requests at once, so they wait for their scheduler slots afterwards.
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
 		return nil, s.pageRetries.refuse(time.Now())
 	}

@@ -16,7 +16,7 @@ import (
 
 // lookUp asks core whether a message that this edge refuses is stored. It sends only the key and a
 // hash, on the lane of the room, behind a first copy that may still be there. Core also reports
-// whether the settings behind the refusal still hold. Caller holds the sender's mu.
+// whether the settings behind the refusal still apply. Caller holds the sender's mu.
 func (j *queuedPublish) lookUp() (waits bool) {
 	svc := j.sender.svc
 	// The look-up is skipped if it cannot change the refusal: the message is no retry, and no room settings were used
@@ -27,8 +27,8 @@ func (j *queuedPublish) lookUp() (waits bool) {
 		return false
 	}
 
-	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Class: overload.Bulk, Sender: j.out.Sender}
-	// Only members are a crowd. Moderators and back ends must not wait for its turns, and have limits of their own.
+	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, ReceivedAt: j.out.ReceivedAt, Owner: keyLookUp{j}, Class: overload.Bulk, Sender: j.out.Sender}
+	// Only members are a crowd. Moderators and back ends must not wait behind it, and have limits of their own.
 	if !j.backEnd && j.class != overload.Moderation {
 		out.RefusalPolicy = j.policy
 	}

@@ -45,10 +45,10 @@ func (s *Service) evaluate(d *draft, tooSoon bool, now time.Time) (v verdict) {
 	v.spam = roomRules
 	if v.hit.Action == filter.Pass && !d.backEnd {
 		message := spam.Message{Room: d.room, User: m.User, Key: m.Key, Text: m.Text, TooSoon: tooSoon}
-		v.hit = s.hub.Guard().Check(roomRules, message, now)
+		v.hit = s.hub.SpamChecker().Check(roomRules, message, now)
 		// An approval lifts only the hold, so find out what the other rules would do.
 		if v.hit.Action == filter.Hold {
-			v.otherHit = new(s.hub.Guard().Check(roomRules.WithoutHolds(), message, now))
+			v.otherHit = new(s.hub.SpamChecker().Check(roomRules.WithoutHolds(), message, now))
 		}
 	}
 
@@ -79,7 +79,7 @@ func (s *Service) maskName(room string, policy *rpc.Policy, roomRules *spam.Rule
 
 // strike counts a stopped message against its sender, and mutes a sender who has had too many.
 func (s *Service) strike(application, room string, m *upstream.Message, v *verdict) {
-	// A spam rule excuses a sender who may only have joined a chant. The excuse holds only if that rule has stopped the
+	// A spam rule excuses a sender who may only have joined a chant. The excuse applies only if that rule has stopped the
 	// message, and not a word list or the hook.
 	excused := v.hit.Excused && v.Set == v.hit.Rule
 	if v.spam == nil || m.Service || excused {
@@ -87,7 +87,7 @@ func (s *Service) strike(application, room string, m *upstream.Message, v *verdi
 	}
 
 	now := time.Now()
-	muteDuration := s.hub.Guard().Strike(v.spam, spam.Message{Room: room, User: m.User, Key: m.Key, Text: m.Text}, now)
+	muteDuration := s.hub.SpamChecker().Strike(v.spam, spam.Message{Room: room, User: m.User, Key: m.Key, Text: m.Text}, now)
 	if muteDuration == 0 {
 		return
 	}

@@ -34,7 +34,7 @@ func (t *tracer) choose(claims *auth.Claims, room string, traceparent []byte, no
 
 // beginTrace creates the span of a publish. It starts when the frame arrived.
 func beginTrace(parent trace.Context, out *upstream.Publish, policy *rpc.Policy) *trace.Span {
-	span := trace.About(parent, trace.SpanPublish, policy.GetPattern(), out.Taken)
+	span := trace.About(parent, trace.SpanPublish, policy.GetPattern(), out.ReceivedAt)
 	span.Room = out.Room
 	return span
 }
@@ -78,7 +78,7 @@ func (t *tracer) end(p *upstream.Publish, r *rpc.Result, code protocol.Code, too
 		level = slog.LevelInfo
 	}
 
-	span.End(p.Taken.Add(took))
+	span.End(p.ReceivedAt.Add(took))
 	t.spans.Record(span)
 	t.log.Log(context.Background(), level, "traced message finished", "trace_id", span.ID(), "outcome", outcome, "seq", span.Seq, "took", took)
 	return span.ID()

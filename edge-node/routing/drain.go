@@ -7,19 +7,19 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// DrainLimited reports whether this region is draining, but the others have no room for all its
+// DrainLimited reports whether this region is draining, but the others lack the spare capacity for all its
 // clients. The edge then keeps serving and accepting clients.
 func (r *Router) DrainLimited() bool { return r.limited(r.routes()) }
 
 func (r *Router) limited(table *routes) bool {
-	return table.mustLeave && table.draining && (r.held.Load() || r.cluster.DrainQuota().GetLimited())
+	return table.mustLeave && table.draining && (r.limitPinned.Load() || r.cluster.DrainQuota().GetLimited())
 }
 
-// HoldDrain keeps the drain limited until release is called. While clients move, this edge may report them gone before
+// PinDrainLimit keeps the drain limited until release is called. While clients move, this edge may report them gone before
 // their new edge counts them. The other regions would then wrongly seem to have capacity for all remaining clients.
-func (r *Router) HoldDrain() (release func()) {
-	r.held.Store(true)
-	return func() { r.held.Store(false) }
+func (r *Router) PinDrainLimit() (release func()) {
+	r.limitPinned.Store(true)
+	return func() { r.limitPinned.Store(false) }
 }
 
 // DrainEndpoints lists the URLs for a client that leaves a draining region, beginning with the edges that have spare

@@ -37,10 +37,10 @@ func (r *Router) FailoverEndpoints(udp bool) []string {
 	return ordered[:min(len(ordered), maxHints)]
 }
 
-// StrandedEndpoints lists the URLs for the clients of an edge that core does not serve. It begins with one URL of
-// each scheme in another region, because the other edges of this region may be cut off too.
+// EndpointsWhileDisconnected lists the URLs for the clients of an edge that core does not serve. It begins with one URL of
+// each scheme in another region, because the other edges of this region may be disconnected from core too.
 // A URL that this edge advertises too may lead back here, so it does not come first.
-func (r *Router) StrandedEndpoints(udp bool) []string {
+func (r *Router) EndpointsWhileDisconnected(udp bool) []string {
 	table := r.routes()
 	others := slices.DeleteFunc(slices.Clone(table.others), func(url string) bool { return slices.Contains(table.advertised, url) })
 

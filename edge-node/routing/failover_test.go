@@ -33,8 +33,8 @@ func TestFailoverEndpointsNameAnotherRegionSecond(t *testing.T) {
 	}
 }
 
-// An edge that has restarted in another region still finds its old lease, and keeps it while it is cut off from core.
-func TestStrandedEndpointsDoNotBeginWithOwnURL(t *testing.T) {
+// An edge that has restarted in another region still finds its old lease, and keeps it while it is disconnected from core.
+func TestEndpointsWhileDisconnectedDoNotBeginWithOwnURL(t *testing.T) {
 	r := &Router{cluster: &upstream.Client{}}
 	o := newRoutes(&rpc.ControlState{Edges: []*rpc.Edge{
 		{Incarnation: 1, Name: "e1", Region: "eu", Endpoints: []string{"ws://e1"}},
@@ -44,7 +44,7 @@ func TestStrandedEndpointsDoNotBeginWithOwnURL(t *testing.T) {
 	o.state = nil // that of the client
 	r.last.Store(o)
 	for range 50 {
-		if urls := r.StrandedEndpoints(false); urls[0] != "ws://e1" {
+		if urls := r.EndpointsWhileDisconnected(false); urls[0] != "ws://e1" {
 			t.Fatalf("clients are sent to %v, want ws://e1 first", urls)
 		}
 	}

@@ -42,9 +42,9 @@ type Router struct {
 	cluster Cluster
 	region  string
 
-	last   atomic.Pointer[routes] // result for the last state that was checked
-	closes closeRate
-	held   atomic.Bool // see HoldDrain
+	last        atomic.Pointer[routes] // result for the last state that was checked
+	closes      closeRate
+	limitPinned atomic.Bool // see PinDrainLimit
 }
 
 // New returns the Router of an edge in region. reg may be nil.

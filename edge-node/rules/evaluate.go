@@ -77,7 +77,7 @@ func (s *Enforcer) Evaluate(room string, policy *rpc.Policy, text []byte) (o Out
 			if verdict.Action != filter.Mask || finding == &o.Reported {
 				finding.Match = set.match(text, verdict.Entry)
 			}
-		case finding.Action == filter.Pass: // no set has matched so far, and there is room for only one version: report the highest
+		case finding.Action == filter.Pass: // no set has matched so far, and there is space for only one version: report the highest
 			finding.Rules = max(finding.Rules, set.version())
 		}
 	}

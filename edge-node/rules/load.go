@@ -130,8 +130,8 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 
 	loaded := &set{name: name, rooms: rooms, stage: stage, filter: compiled, built: took}
 	// Test the rules against harmless messages. The first result is that of the baseline corpus, which checkHitRate uses.
-	loaded.guard = corpus.Guard(compiled, entries)
-	loaded.hits = loaded.guard.Languages[0].Percent() / 100
+	loaded.falsePositives = corpus.CheckFalsePositives(compiled, entries)
+	loaded.hits = loaded.falsePositives.Languages[0].Percent() / 100
 	return loaded, nil
 }
 
@@ -153,11 +153,11 @@ func (s *Enforcer) checkHitRate(loaded, previous *set) error {
 // Neither leads to a refusal: rules that are in force must load on a newer edge too, and the samples of those
 // languages are too small to apply the limit.
 func (s *Enforcer) logCorpusWarnings(r *set) {
-	if gaps := r.guard.Gaps; len(gaps) > 0 {
+	if gaps := r.falsePositives.Gaps; len(gaps) > 0 {
 		s.log.Warn("some filter entries were not tested, because there are no ordinary messages for them; use barrage filter check --against",
 			"set", r.name, "version", r.version(), "untested", gaps.String())
 	}
-	for _, t := range r.guard.Languages[1:] {
+	for _, t := range r.falsePositives.Languages[1:] {
 		if t.Percent() > corpus.MaxPercent {
 			s.log.Warn("the filter rules match many ordinary messages of a language; use barrage filter check",
 				"set", r.name, "version", r.version(), "language", t.Language, "hits", t.Hits, "messages", t.Messages)

@@ -12,13 +12,13 @@ import (
 
 // A set has compiled rules, and the rooms for which they are in force. It never changes.
 type set struct {
-	name   string
-	rooms  string // pattern
-	stage  *rpc.FilterStage
-	filter *filter.Filter
-	built  time.Duration   // how long compiling took
-	hits   float64         // share of the baseline messages that it matches
-	guard  corpus.Findings // the results of testing the rules against harmless messages
+	name           string
+	rooms          string // pattern
+	stage          *rpc.FilterStage
+	filter         *filter.Filter
+	built          time.Duration   // how long compiling took
+	hits           float64         // share of the baseline messages that it matches
+	falsePositives corpus.Findings // the results of testing the rules against harmless messages
 }
 
 // hasBundle reports whether r has the bundle of this stage. r may be nil.

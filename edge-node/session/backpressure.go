@@ -9,9 +9,24 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// When the edge is short of CPU, each frame waits for a turn from the overload scheduler, and its connection is not
+// When the edge is short of CPU, each frame waits for a slot from the overload scheduler, and its connection is not
 // read meanwhile. The frames that pile up in the socket are the connection's backlog. Publishes that have been there
 // for too long are rejected, which is cheaper than handling them.
+//
+// The socket does not tell when a frame arrived. But the frame can only have waited while this connection was not
+// read, so the sum of the connection's recent waits is used as its age.
+//
+// For example, a client sends a burst of small publishes with a timeout of 1 s. They may wait for half of that, 500 ms.
+// The scheduler takes 200 ms to grant each slot, and a slot covers one or more publishes:
+//
+//	event                         wait    age     result
+//	first slot                    200 ms  200 ms  its publishes are handled
+//	second slot                   200 ms  400 ms  its publishes are handled
+//	third slot is not granted     100 ms  500 ms  the wait ends at the limit, and the publish is rejected
+//	slot for 64 rejections        200 ms  700 ms  that publish and the next 63 get errBacklog
+//	slot for 1,024 rejections     200 ms  900 ms  so does the rest of the burst, without further waits
+//	the burst has been read       -       900 ms  frames that arrived meanwhile may be as old, and are rejected
+//	those have been read too      -       0       new publishes are handled again
 
 // Estimates of CPU time. They divide the CPU among the classes, and do not limit its use.
 const (
@@ -27,9 +42,9 @@ const (
 	// backlog ends with the overload. A short timeout lowers it, down to minBacklog.
 	maxBacklog = 2 * time.Second
 	minBacklog = 100 * time.Millisecond
-	// Rejections are scheduled in batches: one turn for the first shortBacklog of them, and one for the next longBacklog.
+	// Rejections are scheduled in batches: one slot for the first shortBacklog of them, and one for the next longBacklog.
 	shortBacklog, longBacklog = 64, protocol.MaxOutstanding
-	// fullLaneBackoff is how long a connection is not read after core's lane had no room for its publish.
+	// fullLaneBackoff is how long a connection is not read after core's lane had no space for its publish.
 	fullLaneBackoff = 5 * time.Millisecond
 )
 
@@ -51,18 +66,18 @@ func workOf(f *wire.ClientFrame) (class overload.Class, cost time.Duration, room
 	return overload.Chat, commandCost, ""
 }
 
-// awaitCommand waits for the turn of a frame that was decoded by reflection. f is nil if that has failed.
+// awaitCommand waits for the scheduler slot of a frame that was decoded by reflection. f is nil if that has failed.
 func (s *Session) awaitCommand(f *wire.ClientFrame, size int, now int64) {
 	class, cost, room := workOf(f)
 	if class == overload.Moderation && (s.Claims() == nil || !s.srv.Rooms.Moderates(s, room)) {
 		class = overload.Chat
 	}
-	s.awaitTurn(overload.Source{Class: class}, cost+byteCost*time.Duration(size), 0, now)
+	s.awaitSlot(overload.Source{Class: class}, cost+byteCost*time.Duration(size), 0, now)
 }
 
-// awaitTurn blocks until the CPU is free for a frame. Nothing is read meanwhile, so TCP or QUIC slows the client down.
+// awaitSlot blocks until the CPU is free for a frame. Nothing is read meanwhile, so TCP or QUIC slows the client down.
 // It returns the time after the wait (steady.Nano).
-func (s *Session) awaitTurn(from overload.Source, cost, timeout time.Duration, now int64) int64 {
+func (s *Session) awaitSlot(from overload.Source, cost, timeout time.Duration, now int64) int64 {
 	waited := s.srv.Overload.AdmitFlow(&s.flow, from, cost, timeout, now)
 	if p := s.publisher; p != nil {
 		p.backlog.add(waited, now)
@@ -70,7 +85,7 @@ func (s *Session) awaitTurn(from overload.Source, cost, timeout time.Duration, n
 	return now + int64(waited)
 }
 
-// awaitPublish waits for the turn of a publish. It returns an error if the publish has waited too long.
+// awaitPublish waits for the scheduler slot of a publish. It returns an error if the publish has waited too long.
 func (p *publisher) awaitPublish(m *protocol.Publish, room string, now int64) *protocol.Error {
 	maxAge := min(max(p.sender.Timeout(m)/2, minBacklog), maxBacklog)
 	class := p.sender.Class()
@@ -78,16 +93,16 @@ func (p *publisher) awaitPublish(m *protocol.Publish, room string, now int64) *p
 
 	if remainingWait := maxAge - p.backlog.age(); remainingWait > 0 {
 		p.backlog.rejected = 0
-		now = p.awaitTurn(overload.Source{Class: class, Room: room}, publishCost+sizeCost, remainingWait, now)
+		now = p.awaitSlot(overload.Source{Class: class, Room: room}, publishCost+sizeCost, remainingWait, now)
 		if p.backlog.age() < maxAge {
 			return nil
 		}
 	}
 
-	// The publish is rejected. That waits for a turn too, as bulk work, so that rejections cannot use up the CPU.
-	if cost := p.backlog.rejectionTurn(sizeCost); cost > 0 {
+	// The publish is rejected. That waits for a slot too, as bulk work, so that rejections cannot use up the CPU.
+	if cost := p.backlog.rejectionSlot(sizeCost); cost > 0 {
 		p.setThrottled(true)
-		p.awaitTurn(overload.Source{Class: overload.Bulk, Room: room}, cost, 0, now)
+		p.awaitSlot(overload.Source{Class: overload.Bulk, Room: room}, cost, 0, now)
 		p.setThrottled(false)
 	}
 
@@ -118,7 +133,7 @@ func (s *Session) drains() uint32 {
 type backlog struct {
 	drains                      uint32        // the value of Session.drains in the current period
 	previousWaits, currentWaits time.Duration // the total waits in the previous and the current period
-	resumed                     int64         // steady.Nano: when the last frame had its turn
+	resumed                     int64         // steady.Nano: when the last frame got its slot
 	rejected                    int           // the number of consecutive rejected publishes
 }
 
@@ -144,10 +159,10 @@ func (b *backlog) add(waited time.Duration, now int64) {
 
 func (b *backlog) age() time.Duration { return b.previousWaits + b.currentWaits }
 
-// rejectionTurn returns the cost of the turn that the next rejection waits for, or 0 if it need not wait. The first
-// rejection pays for shortBacklog of them, and the one after those pays for all the rest. With more turns, the
-// client's retries would become stale too. Only a large publish always waits for a turn of its own.
-func (b *backlog) rejectionTurn(sizeCost time.Duration) time.Duration {
+// rejectionSlot returns the cost of the slot that the next rejection waits for, or 0 if it need not wait. The first
+// rejection pays for shortBacklog of them, and the one after those pays for all the rest. With more slots, the
+// client's retries would become stale too. Only a large publish always waits for a slot of its own.
+func (b *backlog) rejectionSlot(sizeCost time.Duration) time.Duration {
 	switch {
 	case b.rejected == shortBacklog:
 		return longBacklog * rejectionCost

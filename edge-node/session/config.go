@@ -29,7 +29,7 @@ type Config struct {
 
 // Limits that cannot be configured.
 const (
-	maxCounted   = 4 << 20         // addresses that are counted; one machine cannot hold more connections
+	maxCounted   = 4 << 20         // addresses that are counted; one machine cannot serve more connections
 	readTimeout  = 6 * time.Second // for one page
 	joinCost     = 9               // frames that a join costs in addition to its own, because it may create a room
 	moderateCost = 9               // extra frames for a moderator's command, because it may be sent to every member

@@ -140,7 +140,7 @@ func (s *Server) watchRegion() {
 // wait up to 1 s, their new edge reports within 6.5 s, and core sends the result within 2 s.
 const reportDelay = 10 * time.Second
 
-// moveQuota asks as many clients to move as the other regions have room for, and waits until
+// moveQuota asks as many clients to move as the other regions have spare capacity for, and waits until
 // core has counted them. It closes no connection.
 func (s *Server) moveQuota() {
 	n := int(s.Core.DrainQuota().GetClients())
@@ -148,16 +148,16 @@ func (s *Server) moveQuota() {
 		return
 	}
 
-	release := s.Router.HoldDrain()
+	release := s.Router.PinDrainLimit()
 	defer release()
 
 	all := s.wheel.all()
 	// Choose at random. Otherwise the clients that ignore every request could use up the quota each time.
 	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
 	all = all[:min(n, len(all))]
-	s.Log.Info("the other regions have no room for all clients; asking some to move", "sessions", s.Count(), "moving", len(all))
+	s.Log.Info("the other regions lack the spare capacity for all clients; asking some to move", "sessions", s.Count(), "moving", len(all))
 
-	// Stop asking as soon as the drain changes, or no region has room.
+	// Stop asking as soon as the drain changes, or no region has spare capacity.
 	ended := func() bool { return !s.Router.DrainLimited() || s.draining.Load() }
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
@@ -172,7 +172,7 @@ func (s *Server) moveQuota() {
 
 // drainRegion asks the clients to move, over the same time as when this edge stops. Later
 // it closes the remaining connections. It ends early when the region is returned to
-// service, the other regions run out of room, or the edge stops.
+// service, the other regions run out of spare capacity, or the edge stops.
 func (s *Server) drainRegion() {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()

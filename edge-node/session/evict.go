@@ -35,35 +35,35 @@ func (s *Server) atMaxConnections() bool {
 	return s.cfg.MaxConnections > 0 && s.count.Load() >= int64(s.cfg.MaxConnections)
 }
 
-// Evict closes the connections that hold the most memory, until that frees about this many bytes.
+// Evict closes the connections that use the most memory, until that frees about this many bytes.
 // It returns their number.
 func (s *Server) Evict(bytes int64) (closed int) {
-	type holder struct {
+	type consumer struct {
 		*Session
 		bytes int
 	}
-	var holders []holder
+	var consumers []consumer
 	for _, c := range s.wheel.all() {
 		if buffered, open := c.bufferedBytes(); open {
-			holders = append(holders, holder{c, buffered})
+			consumers = append(consumers, consumer{c, buffered})
 		}
 	}
-	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(b.bytes, a.bytes) })
+	slices.SortFunc(consumers, func(a, b consumer) int { return cmp.Compare(b.bytes, a.bytes) })
 
-	for _, h := range holders {
-		spared := h.bytes < lightBytes && closed > len(holders)/lightDivisor
+	for _, c := range consumers {
+		spared := c.bytes < lightBytes && closed > len(consumers)/lightDivisor
 		if bytes <= 0 || spared {
 			break
 		}
 
-		h.end(errNoMemory())
+		c.end(errNoMemory())
 		closed++
 
 		idle := idleBytes
-		if h.udp {
+		if c.udp {
 			idle = idleUDPBytes
 		}
-		bytes -= int64(h.bytes + idle)
+		bytes -= int64(c.bytes + idle)
 	}
 	return closed
 }

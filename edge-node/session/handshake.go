@@ -37,11 +37,11 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 
 	// Refuse before anything affects the client's other connection, or calls the application's back end.
 	answer := s.chooseReception(c, lastResume)
-	if answer == refuseCutOff {
-		s.end(errCutOff())
+	if answer == refuseDisconnected {
+		s.end(errDisconnectedFromCore())
 		return
 	}
-	cutOff := answer != serveNormally
+	disconnected := answer != serveNormally
 
 	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Query{User: claims.User, Name: claims.Name, Tags: claims.Tags}); err != nil {
 		s.end(err)
@@ -92,12 +92,12 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 
 	beat := s.beginHeartbeat(c, claims.User, lastResume.session)
 
-	// An edge that is cut off or busy asks the client to move, but only after the reply.
+	// An edge that is disconnected from core or busy asks the client to move, but only after the reply.
 	if answer == serveAndSendOn {
 		defer s.requestReconnect("unavailable", 0, sendOnWait)
 	}
 	redirectTo := s.spareEdge(mark)
-	if redirectTo != nil && !cutOff {
+	if redirectTo != nil && !disconnected {
 		mark = rebalance.RedirectedAt(s.srv.seconds())
 		nextResume.moves = mark.Moves
 		nextResume.moved = s.srv.Core.ControlTime() / 1000 // in seconds
@@ -113,7 +113,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 			FrameRate: uint32(cfg.FrameRate), FrameBurst: uint32(cfg.FrameBurst),
 		},
 		Heartbeat: beat,
-		CutOff:    cutOff,
+		CutOff:    disconnected,
 		Features:  protocol.Features(),
 		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.FailoverEndpoints(s.udp), Resume: nextResume.String(), TimeMs: time.Now().UnixMilli(),
 	}}})

@@ -81,10 +81,10 @@ func (s *Session) join(id uint64, j *wire.Join) {
 
 // checkSeat returns why the session cannot take a seat in a room, or nil. Caller holds mu.
 func (s *Session) checkSeat(room string) *protocol.Error {
-	held := 0
+	seats := 0
 	for i := range s.rooms {
 		if !s.rooms[i].cancelled {
-			held++
+			seats++
 		}
 	}
 
@@ -92,7 +92,7 @@ func (s *Session) checkSeat(room string) *protocol.Error {
 	switch {
 	case s.roomIndex(room) >= 0:
 		return protocol.Errorf(protocol.AlreadyJoined, "this connection is in the room already")
-	case held >= limit:
+	case seats >= limit:
 		return protocol.Errorf(protocol.TooManyRooms, "a connection may be in %d rooms; leave one first", limit)
 	case len(s.rooms) >= 2*limit: // otherwise joining and leaving could make the edge load any number of rooms at once
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many joins that this connection has cancelled are still under way; join again", RetryAfter: 200}

@@ -54,9 +54,9 @@ func (s *Session) publish(m *protocol.Publish, now int64) {
 	}
 }
 
-// submit waits for the turn of a publish, checks its order number, and passes it to the sender.
+// submit waits for the scheduler slot of a publish, checks its order number, and passes it to the sender.
 func (p *publisher) submit(m *protocol.Publish, now int64) *protocol.Error {
-	// A publish with a bad room name waits for its turn too.
+	// A publish with a bad room name waits for a slot too.
 	room, err := p.sender.Room(m.Room)
 	rejection := p.awaitPublish(m, room, now)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A pageQueue holds a connection's requests for pages. A page is fetched from core only when the earlier replies have
+// A pageQueue contains a connection's requests for pages. A page is fetched from core only when the earlier replies have
 // been passed to the connection. So a slow client gets all its pages, but while it waits they use neither memory nor
 // the edge's Limits.Reads.
 type pageQueue struct {
@@ -41,7 +41,7 @@ func (s *Session) queuePage(f *wire.ClientFrame) {
 	}
 }
 
-// startPages starts the reads that there is room for. Caller holds mu.
+// startPages starts the reads that there is capacity for. Caller holds mu.
 func (s *Session) startPages() {
 	q := s.pages
 	if q == nil || s.phase != connected || len(s.out) > 0 {

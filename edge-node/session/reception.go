@@ -23,30 +23,30 @@ const (
 type reception int
 
 const (
-	serveNormally  reception = iota
-	serveCutOff              // the client has nowhere better to go
-	serveAndSendOn           // the client may read here while it looks for another edge
-	refuseCutOff
+	serveNormally     reception = iota
+	serveDisconnected           // the client has nowhere better to go
+	serveAndSendOn              // the client may read here while it looks for another edge
+	refuseDisconnected
 )
 
-func errCutOff() *protocol.Error {
-	return protocol.Errorf(protocol.CloseCutOff, "this edge is cut off from core; connect to another one")
+func errDisconnectedFromCore() *protocol.Error {
+	return protocol.Errorf(protocol.CloseCutOff, "this edge is disconnected from core; connect to another one")
 }
 
 // chooseReception decides how to answer a client. previous describes its last connection.
 func (s *Session) chooseReception(c *wire.Connect, previous resume) reception {
 	srv := s.srv
-	cutOff := srv.isCutOff()
+	disconnected := srv.isDisconnectedFromCore()
 	starting := srv.Core.Unreached() > 0
 	isProbe := c.GetHeartbeat().GetTrialMs() > 0
 
 	switch {
-	case c.GetIfCutOff() == protocol.RefuseIfCutOff && (cutOff || starting):
-		return refuseCutOff
-	case !cutOff:
+	case c.GetIfCutOff() == protocol.RefuseIfCutOff && (disconnected || starting):
+		return refuseDisconnected
+	case !disconnected:
 		return serveNormally
 	case isProbe || !srv.mayHaveAlternative(s.udp):
-		return serveCutOff
+		return serveDisconnected
 	case c.GetIfCutOff() == protocol.AcceptIfCutOff || previous.session == "":
 		return serveAndSendOn
 	}
@@ -55,9 +55,9 @@ func (s *Session) chooseReception(c *wire.Connect, previous resume) reception {
 	// them. So they are refused once. If they come back, they have found nothing better.
 	wasHere := previous.edge == uint32(srv.Core.Incarnation())
 	if !wasHere && srv.refused.add(previous.session, time.Now()) {
-		return refuseCutOff
+		return refuseDisconnected
 	}
-	return serveCutOff
+	return serveDisconnected
 }
 
 // refusedClients remembers the clients that were refused recently, by the id of their previous session.

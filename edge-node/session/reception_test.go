@@ -37,7 +37,7 @@ func expectAnswer(t *testing.T, s *Server, connect *wire.Connect, want string) (
 			resumeToken = f.GetConnected().GetResume()
 		}
 		if f.GetConnected().GetCutOff() {
-			got += ", cut off"
+			got += ", disconnected"
 		}
 		if f.GetReconnect() != nil {
 			got += ", sent on"
@@ -63,14 +63,14 @@ func leaderlessEdge(t *testing.T, nodes ...string) (*Server, *coretest.Core) {
 	return s, core
 }
 
-func TestCutOffEdgeSaysSoAtConnect(t *testing.T) {
+func TestDisconnectedEdgeSaysSoAtConnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, core := leaderlessEdge(t, "a", "b", "c")
 		for range 2 {
 			expectAnswer(t, s, &wire.Connect{IfCutOff: protocol.RefuseIfCutOff, Resume: "elsewhere"}, "refused")
-			expectAnswer(t, s, &wire.Connect{IfCutOff: protocol.AcceptIfCutOff, Resume: "elsewhere"}, "served, cut off, sent on")
+			expectAnswer(t, s, &wire.Connect{IfCutOff: protocol.AcceptIfCutOff, Resume: "elsewhere"}, "served, disconnected, sent on")
 		}
-		expectAnswer(t, s, &wire.Connect{Heartbeat: &wire.HeartbeatHello{TrialMs: 60_000}}, "served, cut off")
+		expectAnswer(t, s, &wire.Connect{Heartbeat: &wire.HeartbeatHello{TrialMs: 60_000}}, "served, disconnected")
 
 		core.Problems()
 		time.Sleep(LostGrace)
@@ -78,20 +78,20 @@ func TestCutOffEdgeSaysSoAtConnect(t *testing.T) {
 	})
 }
 
-func TestCutOffEdgeServesOlderClientsThatComeBack(t *testing.T) {
+func TestDisconnectedEdgeServesOlderClientsThatComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := leaderlessEdge(t, "a", "b", "c")
 		for range 100 { // there is no rate limit
-			resumeToken := expectAnswer(t, s, &wire.Connect{}, "served, cut off, sent on")
-			expectAnswer(t, s, &wire.Connect{Resume: resumeToken}, "served, cut off")
+			resumeToken := expectAnswer(t, s, &wire.Connect{}, "served, disconnected, sent on")
+			expectAnswer(t, s, &wire.Connect{Resume: resumeToken}, "served, disconnected")
 		}
 
 		expectAnswer(t, s, &wire.Connect{Resume: "elsewhere"}, "refused")
-		expectAnswer(t, s, &wire.Connect{Resume: "elsewhere"}, "served, cut off")
+		expectAnswer(t, s, &wire.Connect{Resume: "elsewhere"}, "served, disconnected")
 	})
 }
 
-func TestEdgeIsNotCutOffIfNoEdgeIsServed(t *testing.T) {
+func TestEdgeIsNotDisconnectedIfNoEdgeIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := leaderlessEdge(t, "a")
 		expectAnswer(t, s, &wire.Connect{IfCutOff: protocol.RefuseIfCutOff}, "served")
@@ -99,7 +99,7 @@ func TestEdgeIsNotCutOffIfNoEdgeIsServed(t *testing.T) {
 	})
 }
 
-func TestEdgeThatStartsDuringOutageIsCutOff(t *testing.T) {
+func TestEdgeThatStartsDuringOutageIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unreachable := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
 		link, err := upstream.Start(upstream.Config{Nodes: []string{"a:1"}, Edge: "edge-1", Dial: unreachable}, slog.New(slog.DiscardHandler), nil)
@@ -114,7 +114,7 @@ func TestEdgeThatStartsDuringOutageIsCutOff(t *testing.T) {
 		expectAnswer(t, s, &wire.Connect{}, "served")
 
 		time.Sleep(lostAfter)
-		expectAnswer(t, s, &wire.Connect{}, "served, cut off, sent on")
+		expectAnswer(t, s, &wire.Connect{}, "served, disconnected, sent on")
 	})
 }
 

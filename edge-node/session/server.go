@@ -210,7 +210,7 @@ func (s *Server) CloseFrame(f transport.Format, udp bool, err *protocol.Error) [
 	frame := &wire.Close{Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message}
 	if err.Code == protocol.CloseCutOff {
 		// These clients arrive one by one, so there is no crowd to spread over time.
-		frame.Reconnect = &wire.Reconnect{Reason: frame.Name, WaitMaxMs: uint64(sendOnWait.Milliseconds()), Endpoints: s.Router.StrandedEndpoints(udp)}
+		frame.Reconnect = &wire.Reconnect{Reason: frame.Name, WaitMaxMs: uint64(sendOnWait.Milliseconds()), Endpoints: s.Router.EndpointsWhileDisconnected(udp)}
 	} else if err.Code.Reconnect() {
 		frame.Reconnect = s.Router.Hint(udp, err.Code.Name(), err.RetryAfter)
 	}

@@ -72,7 +72,7 @@ type Session struct {
 // A joinedRoom is a room that the session has joined or is joining.
 type joinedRoom struct {
 	room   string
-	feed   *rooms.FeedGuard // nil unless room is a moderation feed
+	feed   *rooms.FeedAuthoriser // nil unless room is a moderation feed
 	member *hub.Member
 	joined bool
 

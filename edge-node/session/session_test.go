@@ -26,14 +26,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // conn is a connection that can be busy, and that stores what was sent.
 type conn struct {
-	mu       sync.Mutex
-	busy     bool
-	frames   []byte
-	code     protocol.Code
-	buffered time.Duration
+	mu     sync.Mutex
+	busy   bool
+	frames []byte
+	code   protocol.Code
+	paused time.Duration
 }
 
-func (c *conn) Hold(d time.Duration) { c.buffered += d }
+func (c *conn) Hold(d time.Duration) { c.paused += d }
 
 func (c *conn) Info() transport.Info {
 	return transport.Info{Transport: "tcp", Remote: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}}
@@ -165,7 +165,7 @@ func TestUnreadRepliesAreBounded(t *testing.T) {
 
 // A client that sends too fast is neither refused nor closed. Reading from it pauses for
 // the time that the frames above the limit are worth.
-func TestFasterFramesAreHeldBack(t *testing.T) {
+func TestFasterFramesPauseReading(t *testing.T) {
 	cfg := Default()
 	cfg.FrameRate, cfg.FrameBurst = 100, 50
 	bubble(t, cfg, func(t *testing.T, s *Server) { // no time passes, so the budget does not grow
@@ -173,14 +173,14 @@ func TestFasterFramesAreHeldBack(t *testing.T) {
 		for id := uint64(2); id <= 50; id++ {
 			session.OnFrame(ping(id))
 		}
-		if c.buffered != 0 {
-			t.Errorf("held for %v within the burst", c.buffered)
+		if c.paused != 0 {
+			t.Errorf("paused for %v within the burst", c.paused)
 		}
 		for id := uint64(51); id <= 60; id++ {
 			session.OnFrame(ping(id))
 		}
-		if c.buffered < 100*time.Millisecond || c.code != 0 {
-			t.Errorf("held for %v after 10 frames above 100 per second, closed with %v", c.buffered, c.code)
+		if c.paused < 100*time.Millisecond || c.code != 0 {
+			t.Errorf("paused for %v after 10 frames above 100 per second, closed with %v", c.paused, c.code)
 		}
 	})
 }
@@ -201,8 +201,8 @@ func TestFrameBudgetComesBack(t *testing.T) {
 			for range s.cfg.FrameBurst {
 				session.spend(at)
 			}
-			if c.buffered != 0 {
-				t.Fatalf("day %d: held for %v after %v of silence", day, c.buffered, silence)
+			if c.paused != 0 {
+				t.Fatalf("day %d: paused for %v after %v of silence", day, c.paused, silence)
 			}
 		}
 		session.OnClose(nil)

@@ -212,12 +212,12 @@ func TestUnidentifiedConnectionsAreCounted(t *testing.T) {
 		nc := f.dial(viewerIP)
 		synctest.Wait()
 		if f.CanIdentify() {
-			t.Error("there is room beside a silent connection, want none")
+			t.Error("there is capacity beside a silent connection, want none")
 		}
 
 		get(nc, "/sdk", "")
 		if !f.CanIdentify() {
-			t.Error("there is no room after the first request")
+			t.Error("there is no capacity after the first request")
 		}
 	})
 }

@@ -24,15 +24,16 @@ func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) 
 	return rpc.NewActivityClient(l.conn).Report(ctx, figures)
 }
 
-// ReportProblems gives the core node this edge's current problems and guards. An older node returns codes.Unimplemented.
-func (c *Client) ReportProblems(ctx context.Context, problems []*rpc.Problem, guards []*rpc.Guard) error {
+// ReportProblems gives the core node this edge's current problems and access settings. An older node returns
+// codes.Unimplemented.
+func (c *Client) ReportProblems(ctx context.Context, problems []*rpc.Problem, accessSettings []*rpc.Guard) error {
 	l := c.acquireLink()
 	if l == nil {
 		return unavailable()
 	}
 	defer l.conn.release()
 
-	report := &rpc.ProblemReport{Source: "edge " + c.cfg.Edge, Region: c.cfg.Region, Incarnation: c.cfg.Incarnation, Problems: problems, Guards: guards}
+	report := &rpc.ProblemReport{Source: "edge " + c.cfg.Edge, Region: c.cfg.Region, Incarnation: c.cfg.Incarnation, Problems: problems, Guards: accessSettings}
 	_, err := rpc.NewActivityClient(l.conn).ReportProblems(ctx, report)
 	return err
 }

@@ -25,8 +25,8 @@ func decode(b []byte) *rpc.Command {
 	return c
 }
 
-func encodeLease(edge, region string, ttlMS uint32, reshard uint64) []byte {
-	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: edge, Region: region, TtlMs: ttlMS, Cut: reshard}}})
+func encodeLease(edge, region string, ttlMS uint32, split uint64) []byte {
+	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: edge, Region: region, TtlMs: ttlMS, Cut: split}}})
 }
 
 func encodePublish(p *Publish, sender uint64, m *Message) []byte {

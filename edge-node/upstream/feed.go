@@ -144,7 +144,7 @@ func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
 	}
 
 	sub := feed.Subscription()
-	// Name the last reshard that moved the room. A core node that does not know it yet waits until it does.
+	// Name the last split that moved the room. A core node that does not know it yet waits until it does.
 	_, sub.Cut, _ = rpc.RouteOf(state, room)
 	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: sub}}
 }

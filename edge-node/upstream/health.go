@@ -22,8 +22,8 @@ const (
 	responseTimeout = 3 * time.Second
 	// searchEvery is the shortest interval between two searches for a better node.
 	searchEvery = time.Second
-	// uselessAfter is how long the edge may search for a better node before Service reports a problem.
-	uselessAfter = 2 * time.Second
+	// unhealthyAfter is how long the edge may search for a better node before Service reports a problem.
+	unhealthyAfter = 2 * time.Second
 	// LostAfter is how long core must be lost before clients are asked to move. Normally
 	// an edge finds another core node sooner. Most of the time that it took to notice the loss counts.
 	LostAfter = 4 * time.Second
@@ -36,7 +36,7 @@ const (
 	avoidLasts = time.Minute
 )
 
-// controlShard holds no rooms, so clients are served while only it has a problem.
+// controlShard contains no rooms, so clients are served while only it has a problem.
 const controlShard = 0
 
 // A problem is a shard that a node has reported it cannot serve.
@@ -160,7 +160,7 @@ func (t *trouble) ended(silent time.Duration, now time.Time) {
 	t.unserved = min(silent, maxBackdating)
 
 	// The search for another node has already had its time.
-	if t.unhealthy != nil && now.Sub(t.since) >= uselessAfter {
+	if t.unhealthy != nil && now.Sub(t.since) >= unhealthyAfter {
 		t.unserved = LostAfter
 	}
 }
@@ -231,14 +231,14 @@ type Service struct {
 	// Lost is about how long the edge has had no node that serves it. It is 0 without a
 	// Problem, and before the first connection.
 	Lost time.Duration
-	// Useless is true if the edge is still connected, but to a node that cannot serve it. Reads may still work.
-	Useless bool
+	// NodeUnhealthy is true if the edge is still connected, but to a node that cannot serve it. Reads may still work.
+	NodeUnhealthy bool
 	// Everywhere is true if most core nodes have a problem, so other edges are no better.
 	Everywhere bool
 }
 
 // Lasting reports whether the problem has outlasted an ordinary election or change of node.
-func (s Service) Lasting() bool { return s.Useless || s.Lost >= LostAfter }
+func (s Service) Lasting() bool { return s.NodeUnhealthy || s.Lost >= LostAfter }
 
 // Service returns how well core serves this edge now.
 func (c *Client) Service() Service {
@@ -259,7 +259,7 @@ func (c *Client) Service() Service {
 		return s
 	}
 
-	if t.unhealthy == nil || now.Sub(t.since) < uselessAfter {
+	if t.unhealthy == nil || now.Sub(t.since) < unhealthyAfter {
 		return Service{}
 	}
 
@@ -274,6 +274,6 @@ func (c *Client) Service() Service {
 	}
 	return Service{
 		Problem: fmt.Errorf("%w; no better core node can be reached", t.unhealthy),
-		Lost:    now.Sub(t.since), Useless: true, Everywhere: 2*unhealthyNodes > nodes,
+		Lost:    now.Sub(t.since), NodeUnhealthy: true, Everywhere: 2*unhealthyNodes > nodes,
 	}
 }

@@ -160,7 +160,7 @@ func TestEdgeLeavesNodesThatOnlyResetItsLanes(t *testing.T) {
 }
 
 func TestEdgeStaysAndReportsIfAllNodesAreUnhealthy(t *testing.T) {
-	for name, everywhere := range map[string]bool{"the others are cut off": false, "no node has a leader": true} {
+	for name, everywhere := range map[string]bool{"the others are partitioned": false, "no node has a leader": true} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, "abc", nil, func(f *fakeCluster) {
 				f.core["a"].Problems(1)
@@ -174,8 +174,8 @@ func TestEdgeStaysAndReportsIfAllNodesAreUnhealthy(t *testing.T) {
 				for _, wait := range []time.Duration{4 * time.Second, time.Minute} {
 					f.isAt(wait, "a")
 					service := f.Service()
-					if !service.Useless {
-						t.Fatalf("got %+v, want a useless node", service)
+					if !service.NodeUnhealthy {
+						t.Fatalf("got %+v, want an unhealthy node", service)
 					}
 					if got, want := service.Everywhere, everywhere; got != want {
 						t.Fatalf("everywhere: got %v, want %v", got, want)
@@ -207,7 +207,7 @@ func TestResolvedProblemIsNotCountedAgain(t *testing.T) {
 		f.dropped.Store("a", true)
 		f.core["b"].Problems(1)
 		f.isAt(4*time.Second, "b")
-		if s := f.Service(); !s.Useless || s.Everywhere {
+		if s := f.Service(); !s.NodeUnhealthy || s.Everywhere {
 			t.Errorf("got %+v", s)
 		}
 	})

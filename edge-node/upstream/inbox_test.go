@@ -39,7 +39,7 @@ func TestLinkDoesNotWaitForAClient(t *testing.T) {
 	}
 	l, end := c.link.Load(), time.Now().Add(silenceLimit+time.Second)
 	await.True(t, "the link reads beats, and the timers run", func() bool {
-		return l.silence(end) < 0 && c.standstills.lastAlive.Load() > steady.Nano(end)
+		return l.silence(end) < 0 && c.processPauses.lastAlive.Load() > steady.Nano(end)
 	})
 	if problem := c.Service().Problem; problem != nil || testutil.ToFloat64(c.met.unhealthy) != 0 {
 		t.Errorf("the edge blames core: %v", problem)

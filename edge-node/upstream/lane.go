@@ -86,8 +86,8 @@ func (o *op) waitsFor(key string) bool {
 	return key == rpc.UserInRoom(o.room, o.user)
 }
 
-// holdKey returns the key under which core blocks the lane, after it has refused the publish temporarily with code.
-func (o *op) holdKey(code protocol.Code) string {
+// blockKey returns the key under which core blocks the lane, after it has refused the publish temporarily with code.
+func (o *op) blockKey(code protocol.Code) string {
 	switch {
 	case o.sender != 0:
 		return rpc.SenderInRoom(o.room, o.sender)
@@ -154,7 +154,7 @@ type lane struct {
 	// blocked has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
-	// received them, and the Release command is queued. The key is from op.holdKey, and says
+	// received them, and the Release command is queued. The key is from op.blockKey, and says
 	// whose publishes are blocked.
 	blocked map[string]int
 	// reconfigured marks the keys in blocked that are there because the room's settings have changed.
@@ -169,7 +169,7 @@ type lane struct {
 	undelivered int
 
 	presenceBytes int  // bytes of the presence commands in queue, with their overhead
-	morePresence  bool // further changes of members wait until there is room for them
+	morePresence  bool // further changes of members wait until there is space for them
 }
 
 func newLane(shard uint32, now time.Time) *lane {
@@ -407,7 +407,7 @@ func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 		return
 	}
 
-	key := o.holdKey(code)
+	key := o.blockKey(code)
 	if _, blocked := l.blocked[key]; blocked {
 		return
 	}
@@ -420,23 +420,23 @@ func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	}
 
 	// Core will also refuse the publishes behind this one. The block lasts until all of them are answered.
-	l.blocked[key] = countHeld(o, key, rest, l.queue)
+	l.blocked[key] = countBlocked(o, key, rest, l.queue)
 	if code == protocol.SettingsChanged {
 		l.reconfigured[key] = true
 	}
 }
 
-// countHeld returns how many of the later commands core will refuse, because it has refused one and blocked key.
-func countHeld(refused *op, key string, later ...[]*op) (held int) {
+// countBlocked returns how many of the later commands core will refuse, because it has refused one and blocked key.
+func countBlocked(refused *op, key string, later ...[]*op) (blocked int) {
 	if refused.sender == 0 {
 		for _, ops := range later {
 			for _, o := range ops {
 				if o.waitsFor(key) {
-					held++
+					blocked++
 				}
 			}
 		}
-		return held
+		return blocked
 	}
 
 	// Thousands of senders may be refused at once, so the search ends with this sender's last publish. Most have none.
@@ -444,7 +444,7 @@ func countHeld(refused *op, key string, later ...[]*op) (held int) {
 	for _, ops := range later {
 		for _, o := range ops {
 			if unseen == 0 {
-				return held
+				return blocked
 			}
 			if o.sender != refused.sender {
 				continue
@@ -452,11 +452,11 @@ func countHeld(refused *op, key string, later ...[]*op) (held int) {
 
 			unseen--
 			if o.room == refused.room {
-				held++
+				blocked++
 			}
 		}
 	}
-	return held
+	return blocked
 }
 
 // blockedBy returns the keys of blocked that apply to a command.

@@ -147,7 +147,7 @@ func TestReleaseFollowsTheLastRefusal(t *testing.T) {
 	want(t, responses(l, 1, protocol.OK, protocol.RateLimited), "a=rate_limited")
 	l.responsesDelivered()
 	if err := push(l, "r", "c"); err == nil || !err.Code.Temporary() {
-		t.Errorf("a held room accepted a publish: %v", err)
+		t.Errorf("a blocked room accepted a publish: %v", err)
 	}
 	if err := push(l, "other", "y"); err != nil {
 		t.Errorf("another room: %v", err)
@@ -164,7 +164,7 @@ func TestReleaseFollowsTheLastRefusal(t *testing.T) {
 	want(t, sends(l, t0), "1/6: release c")
 }
 
-func TestHeldPublishesDoNotOvertakeAfterRestart(t *testing.T) {
+func TestBlockedPublishesDoNotOvertakeAfterRestart(t *testing.T) {
 	l := opened(t)
 	mustPush(t, l, "r", "a")
 	mustPush(t, l, "r", "sent")
@@ -197,7 +197,7 @@ func TestUnsentPublishesExpireAndSentOnesDoNot(t *testing.T) {
 		t.Errorf("expired: %v", got)
 	}
 	if got := l.expire(t0.Add(2*time.Second), time.Second); len(got) != 1 || key(got[0]) != "kept" {
-		t.Errorf("answered after hold: %v", got)
+		t.Errorf("answered after the buffer timeout: %v", got)
 	}
 	l.responsesDelivered()
 	l.restart([]byte("lease"), t0)
@@ -328,7 +328,7 @@ func TestModerationGoesWithThePublishes(t *testing.T) {
 	}
 }
 
-func TestFloodsLeaveRoomInTheLane(t *testing.T) {
+func TestFloodsLeaveSpaceInTheLane(t *testing.T) {
 	for _, size := range []int{100, 32_000} {
 		l := opened(t)
 		fill := func(class overload.Class, room string, size int) (accepted int) {
@@ -367,7 +367,7 @@ func TestPriorityOvertakesOnlyOrdinaryBlocks(t *testing.T) {
 	sends(l, t0)
 	responses(l, 1, protocol.OK, protocol.RateLimited)
 	if push(l, "r", "c") == nil {
-		t.Fatal("a held room accepted chat")
+		t.Fatal("a blocked room accepted chat")
 	}
 	if got := paid("p"); got != nil {
 		t.Fatalf("error of the first paid message: got %v, want nil", got)

@@ -52,7 +52,7 @@ func (s *laneSet) push(o *op) *protocol.Error {
 	}
 
 	l := s.lane(shard, now)
-	laneDown := !l.open && now.Sub(l.stoppedAt) >= s.cfg.Hold
+	laneDown := !l.open && now.Sub(l.stoppedAt) >= s.cfg.BufferTimeout
 	shardSilent := l.pending(now, silenceLimit) && s.core.shardsMayBeSpread()
 	if laneDown || shardSilent {
 		s.mu.Unlock()

@@ -18,8 +18,8 @@ const timeoutWait = 500
 // A sequence identifies the publishes of one publisher to one room, which must stay in
 // order.
 type sequence struct {
-	line any
-	room string
+	orderingKey any
+	room        string
 }
 
 // giveUp responds to commands that were sent and whose deadline passed more than grace ago.
@@ -36,12 +36,12 @@ func (l *lane) giveUp(now time.Time, grace time.Duration) (responses []response)
 			continue
 		}
 
-		key := sequence{o.publish.Line, o.room}
+		key := sequence{o.publish.OrderingKey, o.room}
 		code := protocol.Timeout
 		switch {
 		// This command has timed out. Remember its sequence, so that the later publishes fail too.
 		case o.tried && o.expired(now.Add(-grace)):
-			if o.publish.Line != nil {
+			if o.publish.OrderingKey != nil {
 				if timedOut == nil {
 					timedOut = make(map[sequence]bool)
 				}

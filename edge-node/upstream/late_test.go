@@ -13,9 +13,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// pushFor pushes a publish with a line and a deadline.
-func pushFor(l *lane, line any, key string, deadline time.Time) *protocol.Error {
-	p := Publish{Room: "r", Owner: named(key), Deadline: deadline, Line: line}
+// pushFor pushes a publish with an ordering key and a deadline.
+func pushFor(l *lane, orderingKey any, key string, deadline time.Time) *protocol.Error {
+	p := Publish{Room: "r", Owner: named(key), Deadline: deadline, OrderingKey: orderingKey}
 	return l.push(&op{kind: opPublish, room: "r", data: []byte(key), publish: p})
 }
 

@@ -31,7 +31,7 @@ const (
 	maxBackoff     = time.Second            // between two attempts, after many have failed
 	homeEvery      = 30 * time.Second       // how often an edge that is connected to another region tries its own
 	homeSoon       = 5 * time.Second        // the first of these attempts, if the edge may have left only because of an election
-	handoverRetry  = 10 * time.Second       // until the next attempt, if the next link could not be opened
+	replaceRetry   = 10 * time.Second       // until the next attempt, if the next link could not be opened
 	logEvery       = 10 * time.Second       // how often the log repeats that core cannot be reached
 	namesEvery     = 30 * time.Second       // how often the names of core nodes are resolved
 	timerEvery     = 100 * time.Millisecond // interval of runTimers
@@ -336,7 +336,7 @@ func (c *Client) begin(l *link) {
 	c.lanes.expire()  // responds to the commands that restart gave up
 	if previousLink != nil {
 		previousLink.conn.release()
-		c.met.handovers.Inc()
+		c.met.replacements.Inc()
 	}
 
 	c.log.Info("connected to core", "node", l.welcome.GetNode(), "region", l.welcome.GetRegion(), "address", l.node)

@@ -10,34 +10,34 @@ import (
 )
 
 const (
-	// minStandstill is the shortest gap between two signs of life that counts as a pause of
+	// minProcessPause is the shortest gap between two signs of life that counts as a pause of
 	// the process. runTimers gives one every timerEvery.
-	minStandstill = time.Second
+	minProcessPause = time.Second
 	// backlogTime is how long the edge may need after a pause to read what has waited in
 	// its sockets.
 	backlogTime = 2 * time.Second
-	// maxStandstills bounds the pauses whose backlog is still being read.
-	maxStandstills = 16
+	// maxProcessPauses bounds the pauses whose backlog is still being read.
+	maxProcessPauses = 16
 )
 
-// A standstill is one pause of the process, in steady.Nano. A command that is read between
+// A processPause is one pause of the process, in steady.Nano. A command that is read between
 // from and until may have arrived at from.
-type standstill struct{ from, until int64 }
+type processPause struct{ from, until int64 }
 
-// standstills notices that the process was paused, for example by a signal or by swapping.
+// processPauses notices that the process was paused, for example by a signal or by swapping.
 // A command's timeout starts when the edge reads it. After a pause that is too late: the
 // client may have given up long ago, and sent its next messages through another edge.
-type standstills struct {
+type processPauses struct {
 	lastAlive atomic.Int64 // when the process was last seen running; 0: never
 	until     atomic.Int64 // of the newest pause
 
-	mu     sync.Mutex   // guards the field below, and changes of the fields above
-	recent []standstill // oldest first
+	mu     sync.Mutex     // guards the field below, and changes of the fields above
+	recent []processPause // oldest first
 }
 
 // recordAlive records a sign of life. It returns the length of the pause that this has ended,
 // or 0.
-func (s *standstills) recordAlive(at time.Time) time.Duration {
+func (s *processPauses) recordAlive(at time.Time) time.Duration {
 	now := steady.Nano(at)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,7 +47,7 @@ func (s *standstills) recordAlive(at time.Time) time.Duration {
 	defer s.lastAlive.Store(max(previousAlive, now))
 
 	gap := now - previousAlive
-	if previousAlive == 0 || gap < int64(minStandstill) {
+	if previousAlive == 0 || gap < int64(minProcessPause) {
 		return 0
 	}
 
@@ -55,13 +55,13 @@ func (s *standstills) recordAlive(at time.Time) time.Duration {
 	kept := s.recent[:0]
 	for _, p := range s.recent {
 		if p.until > previousAlive {
-			kept = append(kept, standstill{p.from, p.until + gap})
+			kept = append(kept, processPause{p.from, p.until + gap})
 		}
 	}
 
 	// If the list is full, the new pause is merged with the previous one.
-	next := standstill{previousAlive, now + int64(backlogTime)}
-	if last := len(kept) - 1; last+1 == maxStandstills {
+	next := processPause{previousAlive, now + int64(backlogTime)}
+	if last := len(kept) - 1; last+1 == maxProcessPauses {
 		next.from = kept[last].from
 		kept = kept[:last]
 	}
@@ -72,7 +72,7 @@ func (s *standstills) recordAlive(at time.Time) time.Duration {
 }
 
 // waited returns how long a command that was read at readAt may have waited in its socket because of a pause.
-func (s *standstills) waited(readAt time.Time) time.Duration {
+func (s *processPauses) waited(readAt time.Time) time.Duration {
 	at := steady.Nano(readAt)
 	if at >= s.until.Load() {
 		return 0
@@ -81,7 +81,7 @@ func (s *standstills) waited(readAt time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.recent {
-		if at-p.from >= int64(minStandstill) && at < p.until {
+		if at-p.from >= int64(minProcessPause) && at < p.until {
 			return time.Duration(at - p.from)
 		}
 	}
@@ -90,8 +90,8 @@ func (s *standstills) waited(readAt time.Time) time.Duration {
 
 // recordAlive records a sign of life, and logs the end of a pause.
 func (c *Client) recordAlive(now time.Time) {
-	if gap := c.standstills.recordAlive(now); gap > 0 {
-		c.log.Warn("this process has stood still; commands that may have waited for too long are refused", "for", gap.Round(time.Millisecond))
+	if gap := c.processPauses.recordAlive(now); gap > 0 {
+		c.log.Warn("this process was paused; commands that may have waited for too long are refused", "for", gap.Round(time.Millisecond))
 	}
 }
 
@@ -108,11 +108,11 @@ func (c *Client) deadline(readAt, deadline time.Time) (time.Time, *protocol.Erro
 		readAt = time.Now()
 	}
 
-	if steady.Nano(readAt)-c.standstills.lastAlive.Load() >= int64(minStandstill) {
+	if steady.Nano(readAt)-c.processPauses.lastAlive.Load() >= int64(minProcessPause) {
 		c.recordAlive(readAt) // this goroutine has woken before runTimers
 	}
 
-	waited := c.standstills.waited(readAt)
+	waited := c.processPauses.waited(readAt)
 	if waited > 0 && waited > deadline.Sub(readAt)/2 {
 		return deadline, &protocol.Error{Code: protocol.Unavailable, Message: "this edge was paused, so the command may be too old; send it again", RetryAfter: 1000}
 	}

@@ -12,7 +12,7 @@ import (
 
 // In these tests the edge runs only during run. Other sleeps are pauses of the process.
 func pausable() (c *Client, run func(time.Duration)) {
-	c = newClient(Config{Hold: time.Hour}.withDefaults(), slog.New(slog.DiscardHandler), nil)
+	c = newClient(Config{BufferTimeout: time.Hour}.withDefaults(), slog.New(slog.DiscardHandler), nil)
 	c.link.Store(&link{})
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 	c.recordAlive(time.Now())
@@ -28,7 +28,7 @@ func pausable() (c *Client, run func(time.Duration)) {
 func timeLeft(t *testing.T, c *Client, timeout time.Duration) time.Duration {
 	t.Helper()
 	now := time.Now()
-	if err := c.Publish(Publish{Room: "lobby", Taken: now, Deadline: now.Add(timeout)}, &Message{}); err != nil {
+	if err := c.Publish(Publish{Room: "lobby", ReceivedAt: now, Deadline: now.Add(timeout)}, &Message{}); err != nil {
 		if !err.Code.Temporary() {
 			t.Fatalf("refused for good: %v", err)
 		}

@@ -256,7 +256,7 @@ func (r *roster) markMembers(shard uint32, rr *roomRoster) {
 	r.mark(shard, rr)
 }
 
-// markRecounted marks the crowded rooms that have changed, if their turn has come. Caller holds roster.mu.
+// markRecounted marks the crowded rooms that have changed, if their next report is due. Caller holds roster.mu.
 func (s *laneSet) markRecounted(now time.Time) {
 	r := &s.roster
 	if len(r.recounted) == 0 || now.Sub(r.recountedAt) < crowdedEvery {

@@ -118,7 +118,7 @@ func TestFreshLaneGetsFullState(t *testing.T) {
 // Joins wait for these commands.
 func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newClient(Config{TTL: time.Hour, Hold: time.Hour}, nil, nil)
+		c := newClient(Config{TTL: time.Hour, BufferTimeout: time.Hour}, nil, nil)
 		c.link.Store(&link{})
 		c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 		go c.runTimers(t.Context())
@@ -150,7 +150,7 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 }
 
 func TestPresenceIsBoundedAndContinuesWithTheResponses(t *testing.T) {
-	c := newClient(Config{TTL: time.Hour, Hold: time.Hour}, nil, nil)
+	c := newClient(Config{TTL: time.Hour, BufferTimeout: time.Hour}, nil, nil)
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 	for i := range 30_000 {
 		c.Enter(fmt.Sprintf("room-%040d", i), "ann", "", nil)
@@ -172,7 +172,7 @@ func TestPresenceIsBoundedAndContinuesWithTheResponses(t *testing.T) {
 
 func TestCrowdedRoomIsCountedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newClient(Config{TTL: time.Hour, Hold: time.Hour}, nil, nil)
+		c := newClient(Config{TTL: time.Hour, BufferTimeout: time.Hour}, nil, nil)
 		c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 		c.Enter("live", "first", "", nil)
 		c.Crowded("live", true)
@@ -233,7 +233,7 @@ func TestMembersAreResentAfterLostLeaseResponse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newClient(Config{TTL: ttl, Hold: time.Hour}, nil, nil)
+				c := newClient(Config{TTL: ttl, BufferTimeout: time.Hour}, nil, nil)
 				c.link.Store(&link{})
 				c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 				c.Enter("lobby", "ann", "", nil)

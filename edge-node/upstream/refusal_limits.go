@@ -58,7 +58,7 @@ func (ls *refusalLimits) throttleOf(room string, now time.Time) *throttle {
 		if ls.byRoom == nil {
 			ls.byRoom = make(map[string]*throttle)
 		}
-		t = &throttle{share: 1, tokens: math.Inf(1), updatedAt: now} // the first refill cuts the tokens to the burst
+		t = &throttle{share: 1, tokens: math.Inf(1), updatedAt: now} // the first refill reduces the tokens to the burst
 		ls.byRoom[room] = t
 	}
 	return t

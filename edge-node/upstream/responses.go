@@ -99,7 +99,7 @@ func (s *laneSet) expire() {
 
 	s.mu.Lock()
 	for _, l := range s.byShard {
-		expired := l.expire(now, s.cfg.Hold)
+		expired := l.expire(now, s.cfg.BufferTimeout)
 		if len(expired) > 0 {
 			responses = append(responses, expired...)
 			lanes = append(lanes, l)
@@ -160,7 +160,7 @@ func notifyOwners(responses []response) {
 	}
 }
 
-// flushOwners tells the owners of publishes to send their clients the replies that notifyOwners handed over.
+// flushOwners tells the owners of publishes to send their clients the replies that notifyOwners passed to them.
 func flushOwners(responses []response) {
 	for _, resp := range responses {
 		if resp.done == nil {

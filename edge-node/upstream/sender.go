@@ -10,8 +10,8 @@ type Sender struct {
 
 	// Guarded by laneSet.mu.
 	unanswered int       // its publishes in all lanes
-	turnIn     *throttle // the throttle that has refused it last
-	turn       time.Time // when it was told to return there
+	refusedBy  *throttle // the throttle that has refused it last
+	retryAt    time.Time // when it was told to return there
 }
 
 // settled notes that a command has left its lane.

@@ -33,7 +33,7 @@ func (c *Client) receiveChanges(l *link, changes *rpc.StateChanges) error {
 }
 
 // accept returns an error if a state is of another cluster than this edge's. The rooms,
-// cursors and lanes that the edge holds mean nothing there.
+// cursors and lanes that the edge has mean nothing there.
 func (c *Client) accept(state *rpc.ControlState) error {
 	if state.GetCluster() == "" {
 		return nil

@@ -48,7 +48,7 @@ type throttle struct {
 
 	rate      float64 // publishes per second that this edge may send
 	tokens    float64
-	waiting   float64   // refused senders whose turn has not come yet
+	waiting   float64   // refused senders whose retry is not due yet
 	updatedAt time.Time // of the three fields above
 
 	neededUntil time.Time
@@ -93,7 +93,8 @@ func (a *Admission) refund() {
 	}
 }
 
-// observe learns from core's result for a publish. It gives a refusal for the room's rate the sender's turn as its wait.
+// observe learns from core's result for a publish. It gives a refusal for the room's rate the time until the sender's
+// retry slot as its wait.
 func (ts *throttles) observe(o *op, res *rpc.Result, now time.Time) {
 	code := protocol.Code(res.GetCode())
 	if code != protocol.RateLimited {
@@ -175,7 +176,7 @@ func (ts *throttles) setShares(shares []*rpc.RoomShare) {
 			continue
 		}
 
-		// The senders that are waiting return when they were told to, so a smaller share must not move their turns.
+		// The senders that are waiting return when they were told to, so a smaller share must not move their retry slots.
 		share := min(s.GetShare(), 1)
 		t.waiting *= min(share/t.share, 1)
 		t.share = share
@@ -209,25 +210,25 @@ func (t *throttle) refillAt(roomRate, roomBurst float64, now time.Time) {
 
 // refuse returns how long the sender of a publish should wait, in ms.
 func (t *throttle) refuse(p *Publish, now time.Time) int64 {
-	wait := t.nextTurn(p, now)
+	wait := t.nextRetrySlot(p, now)
 	if until := now.Add(wait + throttleLinger); until.After(t.neededUntil) {
 		t.neededUntil = until
 	}
 	return (wait + time.Millisecond - 1).Milliseconds()
 }
 
-// nextTurn returns the time until the senders that were refused earlier have had their turns. A turn reserves nothing: it
-// only spaces the retries.
-func (t *throttle) nextTurn(p *Publish, now time.Time) time.Duration {
+// nextRetrySlot returns the time until the senders that were refused earlier have had their retry slots. A slot
+// reserves nothing: it only spaces the retries.
+func (t *throttle) nextRetrySlot(p *Publish, now time.Time) time.Duration {
 	timeLeft := protocol.MaxPublishTimeout
 	if !p.Deadline.IsZero() {
 		timeLeft = p.Deadline.Sub(now)
 	}
 
-	// A sender that does not wait keeps its turn. Otherwise it would lengthen the waits of all others.
+	// A sender that does not wait keeps its retry slot. Otherwise it would lengthen the waits of all others.
 	sender := p.Sender
-	if sender != nil && sender.turnIn == t {
-		if wait := sender.turn.Sub(now); wait > 0 && wait+retryMargin <= timeLeft {
+	if sender != nil && sender.refusedBy == t {
+		if wait := sender.retryAt.Sub(now); wait > 0 && wait+retryMargin <= timeLeft {
 			return wait
 		}
 	}
@@ -238,13 +239,13 @@ func (t *throttle) nextTurn(p *Publish, now time.Time) time.Duration {
 	case wait+retryMargin <= timeLeft:
 		t.waiting++
 		if sender != nil {
-			sender.turnIn = t
-			sender.turn = now.Add(wait)
+			sender.refusedBy = t
+			sender.retryAt = now.Add(wait)
 		}
 		return wait
 
 	case timeLeft > lastChanceAbove:
-		// The turn would come too late, and an SDK gives up at once if it is told so. But the estimate may be wrong, so
+		// The slot would come too late, and an SDK gives up at once if it is told so. But the estimate may be wrong, so
 		// the publish gets a time in the second half of what is left.
 		t.spread = math.Mod(t.spread+math.Phi, 1)
 		return timeLeft/2 + time.Duration(t.spread*float64(timeLeft/2-retryMargin))

@@ -259,7 +259,7 @@ func TestGoalNeedsFewRetries(t *testing.T) {
 	}
 }
 
-func TestImpatientSenderKeepsItsTurn(t *testing.T) {
+func TestImpatientSenderKeepsItsRetrySlot(t *testing.T) {
 	r := newFullRoom(t, 10, 0)
 	line := &chatLine{room: r, edge: r.edges[0], deadline: t0.Add(time.Minute), sender: Sender{number: 1}}
 	for i := range 5000 {
@@ -291,7 +291,7 @@ func TestThrottleEndsWithTheExcess(t *testing.T) {
 	}
 }
 
-func TestRefusalHoldsUpOnlyItsSender(t *testing.T) {
+func TestRefusalBlocksOnlyItsSender(t *testing.T) {
 	l := opened(t)
 	ann := &Sender{number: 1}
 	bob := &Sender{number: 2}
@@ -314,7 +314,7 @@ func TestRefusalHoldsUpOnlyItsSender(t *testing.T) {
 		t.Error("a message may overtake its sender's refused one")
 	}
 	if err := send(bob, "r", "b2"); err != nil {
-		t.Errorf("another sender is held up: %v", err)
+		t.Errorf("another sender is blocked: %v", err)
 	}
 
 	// The sender is released with the answer to its last message to that room.

@@ -23,7 +23,7 @@ type shardTime struct {
 	ms    int64     // the shard's time that core sent, in milliseconds; 0: not known yet
 	heard time.Time // when that value arrived, on this edge's clock
 	// outdated is set by a new link, and makes follow discard the estimate. If all core nodes were down, the shard's
-	// time may have stood still while the estimate ran on.
+	// time may have been paused while the estimate ran on.
 	outdated bool
 }
 
@@ -134,7 +134,7 @@ func (c *Client) ControlTime() int64 {
 }
 
 // AgeOf returns how long ago a room's shard had a time, or 0 if the shard's time is not known. It depends on no
-// machine's time of day. It is too low by the shortest trip from the leader to this edge.
+// machine's wall clock. It is too low by the shortest trip from the leader to this edge.
 func (c *Client) AgeOf(room string, shardMS int64) time.Duration {
 	shard, _ := rpc.ShardOf(c.State(), room)
 	estimate := c.clocks.get(shard)

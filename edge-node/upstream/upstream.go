@@ -43,9 +43,9 @@ type Config struct {
 	// TTL is the lease of the edge's members: core removes them from their rooms after
 	// this long without contact with the edge. Default 15 s.
 	TTL time.Duration
-	// Hold is how long a publish waits for a lost connection to core before it is
+	// BufferTimeout is how long a publish waits for a lost connection to core before it is
 	// answered with unavailable. Default 1 s.
-	Hold time.Duration
+	BufferTimeout time.Duration
 	// Age is how long a connection to core is used before a new one replaces it, plus or
 	// minus a quarter; 0: no limit.
 	Age time.Duration
@@ -59,7 +59,7 @@ type Config struct {
 	Lookup dialer.Lookup
 	// Sessions returns the number of connected clients, for the cluster's state.
 	Sessions func() int
-	// Overload counts the commands for which a lane has no room; it may be nil.
+	// Overload counts the commands for which a lane has no space; it may be nil.
 	Overload *overload.Manager
 }
 
@@ -67,8 +67,8 @@ func (c Config) withDefaults() Config {
 	if c.TTL <= 0 {
 		c.TTL = 15 * time.Second
 	}
-	if c.Hold <= 0 {
-		c.Hold = time.Second
+	if c.BufferTimeout <= 0 {
+		c.BufferTimeout = time.Second
 	}
 	if c.Incarnation == 0 {
 		var b [8]byte
@@ -95,10 +95,10 @@ type Publish struct {
 	Room     string
 	Deadline time.Time // the message must not be stored after this; zero: no deadline
 
-	// Line identifies the publisher whose publishes to the room must stay in order, even
+	// OrderingKey identifies the publisher whose publishes to the room must stay in order, even
 	// if one of them fails; nil: no order.
-	Line any
-	// Sender limits a temporary refusal to this sender's later publishes; nil: it holds up the whole room on this edge.
+	OrderingKey any
+	// Sender limits a temporary refusal to this sender's later publishes; nil: it blocks the whole room on this edge.
 	Sender *Sender
 	// Policy is the room's, if the publish counts for its rate limit. The edge then refuses it while the room is full.
 	Policy *rpc.Policy
@@ -114,12 +114,12 @@ type Publish struct {
 	// Overtakes lets it pass a room in which publishes of a lower priority are blocked: see rpc.HoldKey.
 	Overtakes rpc.Priority
 
-	// Owner is notified of the outcome. ID and Order are for the owner's use. Taken is
+	// Owner is notified of the outcome. ID and Order are for the owner's use. ReceivedAt is
 	// when the edge read the message; zero: now.
-	Owner Owner
-	ID    uint64
-	Order uint64
-	Taken time.Time
+	Owner      Owner
+	ID         uint64
+	Order      uint64
+	ReceivedAt time.Time
 	// Masked is the stored text if a filter has changed it. It is for the owner's use
 	// too.
 	Masked string
@@ -149,18 +149,18 @@ type Client struct {
 	log *slog.Logger
 	met *metrics
 
-	cluster     clusterid.Pin // the first cluster that this edge has reached
-	down        atomic.Int64  // steady.Nano: when the connection was lost
-	draining    atomic.Bool
-	redirecting atomic.Bool // clients are being sent to other regions
-	welcome     atomic.Pointer[rpc.Welcome]
-	clocks      shardClocks
-	filters     atomic.Pointer[[]*rpc.FilterReport] // reports on this edge's filter rules
-	watchers    watchers                            // the channels from Watch
-	disconnects disconnects
-	load        load
-	trouble     trouble
-	standstills standstills
+	cluster       clusterid.Pin // the first cluster that this edge has reached
+	down          atomic.Int64  // steady.Nano: when the connection was lost
+	draining      atomic.Bool
+	redirecting   atomic.Bool // clients are being sent to other regions
+	welcome       atomic.Pointer[rpc.Welcome]
+	clocks        shardClocks
+	filters       atomic.Pointer[[]*rpc.FilterReport] // reports on this edge's filter rules
+	watchers      watchers                            // the channels from Watch
+	disconnects   disconnects
+	load          load
+	trouble       trouble
+	processPauses processPauses
 
 	lanes     laneSet
 	feeds     feeds
@@ -257,7 +257,7 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	}
 
 	var err *protocol.Error
-	if p.Deadline, err = c.deadline(p.Taken, p.Deadline); err != nil {
+	if p.Deadline, err = c.deadline(p.ReceivedAt, p.Deadline); err != nil {
 		return err
 	}
 
@@ -340,7 +340,7 @@ func (c *Client) Crowded(room string, crowded bool) { c.lanes.setCrowded(room, c
 // unreachable reports whether core has been unreachable for longer than commands wait for
 // it.
 func (c *Client) unreachable() bool {
-	return c.link.Load() == nil && time.Since(steady.Time(c.down.Load())) >= c.cfg.Hold
+	return c.link.Load() == nil && time.Since(steady.Time(c.down.Load())) >= c.cfg.BufferTimeout
 }
 
 func unavailable() *protocol.Error {

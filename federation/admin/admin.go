@@ -1,5 +1,5 @@
 // Package admin is the admin API: HTTP and JSON under /v1/, for operators and
-// programs that run a cluster. It holds no state. Core carries out the requests and
+// programs that run a cluster. It keeps no state. Core carries out the requests and
 // records who made them.
 package admin
 
@@ -87,7 +87,7 @@ type API struct {
 func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, error) {
 	a := &API{
 		cluster: o.Cluster, core: o.Core, recovery: shardRecovery{o.Recovery}, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, client: o.Client,
-		forecasts: o.Forecasts, log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{turn: make(chan struct{}, 1)},
+		forecasts: o.Forecasts, log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{lock: make(chan struct{}, 1)},
 		versions: versionsPage{o.Cluster, o.WavesFile},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_requests_total", Help: "Requests to the admin API, by operation and HTTP status.",

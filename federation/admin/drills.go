@@ -42,7 +42,7 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 	if err := service.CheckDrillReady(st); err != nil {
 		return nil, err
 	}
-	if err := in.CheckRoom(st); err != nil {
+	if err := in.CheckSpareCapacity(st); err != nil {
 		return nil, err
 	}
 

@@ -38,7 +38,7 @@ func TestDrillsWhileANodeIsOffTheNetwork(t *testing.T) {
 
 func (fixedStatus) Activity(context.Context) *region.Activity { return nil }
 
-// tooSmall has 60 clients in eu, and room for 20 in us.
+// tooSmall has 60 clients in eu, and spare capacity for 20 in us.
 func tooSmall(euState string) fixedStatus {
 	return fixedStatus{&rpc.ClusterStatusResponse{State: &rpc.ControlState{
 		Cluster: "c", Regions: []*rpc.Region{{Name: "eu", State: euState}},
@@ -53,10 +53,10 @@ func TestRegionDrillNeedsRoom(t *testing.T) {
 	st := tooSmall(rpc.RegionActive)
 	_, err := (&API{cluster: st}).startDrill(t.Context(), &service.Drill{Part: rpc.PartRegion, Name: "eu", ForMS: 1000})
 	if p := problemOf(err); p.Code != "no_room" || !strings.Contains(p.Message, "40 too few") {
-		t.Errorf("a drill without room: %v", err)
+		t.Errorf("a drill without spare capacity: %v", err)
 	}
 	for _, d := range []service.Drill{{Part: rpc.PartRegion, Name: "eu", Force: true}, {Part: rpc.PartRegion, Name: "us"}, {Part: rpc.PartSlow, Name: "eu"}} {
-		if err := d.CheckRoom(st.ClusterStatusResponse); err != nil {
+		if err := d.CheckSpareCapacity(st.ClusterStatusResponse); err != nil {
 			t.Errorf("%+v: %v", d, err)
 		}
 	}

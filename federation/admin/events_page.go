@@ -18,7 +18,7 @@ const eventsCacheTime = time.Second
 // An eventsPage is the last response for /events. That page needs no token, so the number of its
 // requests must not decide how often core is called.
 type eventsPage struct {
-	turn chan struct{} // a lock that a request can stop waiting for; guards the fields below
+	lock chan struct{} // a lock that a request can stop waiting for; guards the fields below
 	at   time.Time     // when core responded
 	body []byte        // never changed, only replaced
 	err  error
@@ -39,8 +39,8 @@ func (a *API) ServeEvents(w http.ResponseWriter, r *http.Request) {
 func (a *API) cachedEvents(ctx context.Context) ([]byte, error) {
 	p := &a.events
 	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
+	case p.lock <- struct{}{}:
+		defer func() { <-p.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -10,7 +10,7 @@ import (
 
 type clusterLevel struct {
 	Level   uint32 `json:"level"`
-	Hold    bool   `json:"hold" doc:"an operator has pinned it"`
+	Pinned  bool   `json:"hold" doc:"an operator has pinned it"`
 	Summary string `json:"summary" doc:"for people: why it is not a higher one"`
 }
 
@@ -24,12 +24,12 @@ func (a *API) showLevel(ctx context.Context, _ *nothing) (*clusterLevel, error) 
 }
 
 type levelIn struct {
-	Hold   bool   `json:"hold" doc:"true: pin the level; false: let it rise as soon as all processes support a higher one"`
+	Pinned bool   `json:"hold" doc:"true: pin the level; false: let it rise as soon as all processes support a higher one"`
 	Reason string `json:"reason,omitempty" doc:"why, for people"`
 }
 
 func (a *API) decideLevel(ctx context.Context, in *levelIn) (*clusterLevel, error) {
-	if err := service.PinLevel(ctx, a.core, in.Hold, in.Reason); err != nil {
+	if err := service.PinLevel(ctx, a.core, in.Pinned, in.Reason); err != nil {
 		return nil, err
 	}
 	return a.showLevel(ctx, nil)

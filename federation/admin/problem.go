@@ -75,7 +75,7 @@ var conflictHints = map[service.Conflict]string{
 	service.PlacementExists:  "change it, or choose another name",
 	service.Unconfirmed:      "POST /v1/policies/plan, or dry_run where the request has it, returns the whole plan",
 	service.DrillRunning:     "wait until it has ended; see GET /v1/drill",
-	service.NoRoom:           "add edges in other regions, or set force to run the drill anyway",
+	service.NoSpareCapacity:  "add edges in other regions, or set force to run the drill anyway",
 	service.NodesDown:        "see GET /v1/replicas",
 	service.OldFilterVersion: "compile the lists again with a higher --version",
 	service.LevelTooLow:      "upgrade all core nodes, then see barrage core level",

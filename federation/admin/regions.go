@@ -44,7 +44,7 @@ func (a *API) endpoints(_ context.Context, in *endpointsIn) (*endpointList, erro
 
 	// If this process reaches no core node, the edges next to it probably reach none either.
 	lostCore := s.Err != nil && clientRegion == a.region
-	if lostCore || s.View.SeemsCutOff(clientRegion) {
+	if lostCore || s.View.SeemsPartitioned(clientRegion) {
 		urls = s.View.StartElsewhere(urls, clientRegion)
 	}
 	return &endpointList{urls}, nil

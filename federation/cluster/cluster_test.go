@@ -285,7 +285,7 @@ func TestRefreshIsShared(t *testing.T) {
 			}
 		})
 	}
-	started.Wait() // they wait for the response, or for their turn
+	started.Wait() // they wait for the response, or for the lock
 	close(n.gate)
 	all.Wait()
 	if n.requests > 5 {

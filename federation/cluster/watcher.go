@@ -49,7 +49,7 @@ type Watcher struct {
 	ready func(error) // called after every reading
 	polls *prometheus.CounterVec
 
-	turn   chan struct{} // cap 1: only one reading at a time, so that an older status never replaces a newer one
+	lock   chan struct{} // cap 1: only one reading at a time, so that an older status never replaces a newer one
 	latest atomic.Pointer[Status]
 
 	activity lastActivity
@@ -61,7 +61,7 @@ var errNotAskedYet = errors.New("no core node has been asked yet")
 // NewWatcher makes a watcher; Run starts it.
 func NewWatcher(nodes *Nodes, ready func(error), log *slog.Logger, registry prometheus.Registerer) *Watcher {
 	w := &Watcher{
-		nodes: nodes, core: rpc.NewOperatorClient(nodes), log: log, ready: ready, turn: make(chan struct{}, 1),
+		nodes: nodes, core: rpc.NewOperatorClient(nodes), log: log, ready: ready, lock: make(chan struct{}, 1),
 		polls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_looks_total", Help: "Requests to core for the cluster's status, by outcome: ok or failed.",
 		}, []string{"outcome"}),
@@ -96,13 +96,13 @@ func (w *Watcher) Run(ctx context.Context) error {
 	}
 }
 
-// Refresh reads the status from core now. Callers that wait for their turn at the
+// Refresh reads the status from core now. Callers that wait for the lock at the
 // same time share the next reading.
 func (w *Watcher) Refresh(ctx context.Context) Status {
 	requested := time.Now()
 	select {
-	case w.turn <- struct{}{}:
-		defer func() { <-w.turn }()
+	case w.lock <- struct{}{}:
+		defer func() { <-w.lock }()
 	case <-ctx.Done():
 		s := w.Latest()
 		s.Err = errors.New("core did not answer in time")

@@ -143,7 +143,7 @@ func (a *Activity) AddProblems(list []problem.Item) {
 	}
 }
 
-// isPartitioned reports whether a node is cut off from the cluster. A node that reports no problem
+// isPartitioned reports whether a node is partitioned from the rest of the cluster. A node that reports no problem
 // to us is not, even if the node that supplied the cluster's status cannot reach it.
 func isPartitioned(n Node, r Reading) bool {
 	return !n.Reachable && (r.Figures == nil || r.Figures.GetProblem() != "")

@@ -30,7 +30,7 @@ func TestHealthAndFiguresOfARegion(t *testing.T) {
 		"latency":         {func(*scene) {}, region.Healthy, `"latency_p50_ms":15,"latency_p99_ms":175`},
 		"no publishes":    {func(s *scene) { s.report.Latency = nil }, region.Healthy, `"refused_per_s":0,"latency_p50_ms":null`},
 		"off the network": {offline, region.Down, none},
-		"cut off with this process": {func(s *scene) {
+		"partitioned with this process": {func(s *scene) {
 			s.responses, s.nodes["c-ap"].Figures.Problem = s.responses[:1], "no leader"
 		}, region.Down, none},
 		"one link is cut": {func(s *scene) { s.responses = s.responses[:1] }, region.Degraded, figures},

@@ -36,7 +36,7 @@ func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
 		if r.State == rpc.RegionActive && r.liveEdges() > 0 {
 			urls = append(urls, r.pickEndpoints(random)...)
 		}
-		if r.WaitsForRoom() && r.liveEdges() > 0 {
+		if r.WaitsForCapacity() && r.liveEdges() > 0 {
 			waiting = append(waiting, r.pickEndpoints(random)...)
 		}
 	}
@@ -46,9 +46,9 @@ func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
 	return append(urls[:min(len(urls), MaxEndpoints-len(waiting))], waiting...)
 }
 
-// SeemsCutOff reports whether the view comes from the minority side of a partition, the region is on that side, and none
-// of its core nodes can serve edges.
-func (v *View) SeemsCutOff(name string) bool {
+// SeemsPartitioned reports whether the view comes from the minority side of a partition, the region is on that side,
+// and none of its core nodes can serve edges.
+func (v *View) SeemsPartitioned(name string) bool {
 	var reachable, unreachable int
 	hasFailingNode := false
 	for _, r := range v.Regions {
@@ -70,13 +70,13 @@ func (v *View) SeemsCutOff(name string) bool {
 	return hasFailingNode && reachable <= unreachable
 }
 
-// StartElsewhere reorders the result of Endpoints, so that the first URL of each scheme is outside a region that seems cut
-// off. That region comes next, and not last: from within it, a partition looks the same as the death of all other
+// StartElsewhere reorders the result of Endpoints, so that the first URL of each scheme is outside a region that seems
+// partitioned. That region comes next, and not last: from within it, a partition looks the same as the death of all other
 // regions, and clients would wait for each of their URLs in turn.
-func (v *View) StartElsewhere(urls []string, cutOffRegion string) []string {
+func (v *View) StartElsewhere(urls []string, partitionedRegion string) []string {
 	var avoided []string
 	for _, r := range v.Regions {
-		if r.Name == cutOffRegion || v.SeemsCutOff(r.Name) {
+		if r.Name == partitionedRegion || v.SeemsPartitioned(r.Name) {
 			avoided = append(avoided, r.Endpoints...)
 		}
 	}

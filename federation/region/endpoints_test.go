@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/federation/region"
 )
 
-func TestSeemsCutOff(t *testing.T) {
+func TestSeemsPartitioned(t *testing.T) {
 	healthy := region.Node{Voter: true, Reachable: true}
 	failing := region.Node{Voter: true, Reachable: true, Problem: "no leader"}
 	silent := region.Node{Voter: true}
@@ -25,13 +25,13 @@ func TestSeemsCutOff(t *testing.T) {
 			{Name: "eu", Nodes: []region.Node{c.own}},
 			{Name: "us", Nodes: []region.Node{c.others, c.others}},
 		}}
-		if got := view.SeemsCutOff("eu"); got != c.want {
+		if got := view.SeemsPartitioned("eu"); got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
 }
 
-func TestCutOffRegionComesSecond(t *testing.T) {
+func TestPartitionedRegionComesSecond(t *testing.T) {
 	view := region.View{Regions: []region.Region{{Name: "eu", Endpoints: []string{"ws://eu", "tcp://eu"}}}}
 
 	got := view.StartElsewhere([]string{"ws://eu", "tcp://eu", "ws://us", "tcp://us", "ws://ap"}, "eu")

@@ -11,14 +11,14 @@ import (
 
 func TestMissingRoomNamesItsCause(t *testing.T) {
 	busy := &rpc.EdgeLoad{Capacity: 100, Busy: true}
-	cutOff := &rpc.EdgeLoad{Capacity: 100, State: rpc.EdgeLoad_UNAVAILABLE}
+	disconnected := &rpc.EdgeLoad{Capacity: 100, State: rpc.EdgeLoad_UNAVAILABLE}
 	for want, loads := range map[string][]*rpc.EdgeLoad{
-		"room for 0, which is 6 too few; 2 edges there are overloaded":     {busy, busy},
-		"too few; 1 edge there is overloaded; 2 edges there are not ready": {busy, cutOff, nil},
-		"room for 2, which is 4 too few":                                   {{Capacity: 2}},
-		"and the other regions have room for 9":                            {busy, {Capacity: 9}},
+		"spare capacity for 0, which is 6 too few; 2 edges there are overloaded": {busy, busy},
+		"too few; 1 edge there is overloaded; 2 edges there are not ready":       {busy, disconnected, nil},
+		"spare capacity for 2, which is 4 too few":                               {{Capacity: 2}},
+		"and the other regions have spare capacity for 9":                        {busy, {Capacity: 9}},
 	} {
-		state := &rpc.ControlState{Level: rpc.Level, Edges: []*rpc.Edge{{Region: "eu", Sessions: 6, Load: busy}, {Region: "eu", Load: cutOff}}}
+		state := &rpc.ControlState{Level: rpc.Level, Edges: []*rpc.Edge{{Region: "eu", Sessions: 6, Load: busy}, {Region: "eu", Load: disconnected}}}
 		for _, load := range loads {
 			state.Edges = append(state.Edges, &rpc.Edge{Region: "us", Level: rpc.Level, Load: load})
 		}

@@ -76,7 +76,7 @@ type Shard struct {
 	placement string
 }
 
-// regionsByName holds the regions of a view while it is being built.
+// regionsByName contains the regions of a view while it is being built.
 type regionsByName map[string]*Region
 
 // getOrAdd returns a region. A new one is active, because nodes and edges may be in a region that has no stored state.

@@ -14,7 +14,7 @@ type Versions struct {
 	Wave    int            `json:"wave,omitempty" doc:"its place in rollouts, from 1; absent: it is in no wave"`
 	Nodes   []VersionCount `json:"nodes"`
 	Edges   []VersionCount `json:"edges"`
-	Rollout string         `json:"rollout,omitempty" doc:"why a core node here holds the level: a rollout has reached the region, and has not ended"`
+	Rollout string         `json:"rollout,omitempty" doc:"why a core node here pins the level: a rollout has reached the region, and has not ended"`
 }
 
 // A VersionCount is the number of processes with one version.

@@ -77,7 +77,7 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 	if q.Room != "" {
 		shards = shardsEver(state, q.Room)
 		if len(shards) == 0 {
-			return nil, false, protocol.Errorf(protocol.Unavailable, "the core node does not know yet which shard holds %s; try again", q.Room)
+			return nil, false, protocol.Errorf(protocol.Unavailable, "the core node does not know yet which shard has %s; try again", q.Room)
 		}
 		if state.GetLevel() >= rpc.LevelModeration {
 			shards = append(shards, 0) // the control shard records when staff have read a room
@@ -133,18 +133,18 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 	return records, more || from > 0, nil
 }
 
-// shardsEver returns all shards that have ever held a room.
+// shardsEver returns all shards that have ever stored a room.
 func shardsEver(state *rpc.ControlState, room string) []uint32 {
-	// Start at the shard that the room's name had before any reshard, then follow each reshard that moved it.
+	// Start at the shard that the room's name had before any split, then follow each split that moved it.
 	shard, ok := rpc.ShardOf(&rpc.ControlState{Routes: &rpc.Routes{First: rpc.FirstShards(state)}}, room)
 	if !ok {
 		return nil
 	}
 
 	shards := []uint32{rpc.Successor(state, shard)} // after a recovery, the shard's successor has its records
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		if reshard.GetFrom() == shard && reshard.Moves(room) {
-			shard = reshard.GetTo()
+	for _, split := range state.GetRoutes().GetCuts() {
+		if split.GetFrom() == shard && split.Moves(room) {
+			shard = split.GetTo()
 			if successor := rpc.Successor(state, shard); !slices.Contains(shards, successor) {
 				shards = append(shards, successor)
 			}

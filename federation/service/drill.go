@@ -69,17 +69,16 @@ func CheckDrillReady(st *rpc.ClusterStatusResponse) error {
 	return nil
 }
 
-// CheckRoom returns a conflict if the drill would cut off a region whose clients do not fit into the
+// CheckSpareCapacity returns a conflict if the drill would disconnect a region whose clients do not fit into the
 // others. An unknown region and a cluster without other edges are left to core, which rejects them.
-// "Room" means spare capacity here, not a chat room.
-func (d Drill) CheckRoom(st *rpc.ClusterStatusResponse) error {
+func (d Drill) CheckSpareCapacity(st *rpc.ClusterStatusResponse) error {
 	state := st.GetState()
 	hasEdges := slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool { return e.GetRegion() == d.Name })
 	if d.Part != rpc.PartRegion || d.Force || !hasEdges {
 		return nil
 	}
 	if balance := headroom.FromStatus(state, st.GetNodes()).Without(d.Name); balance.Edges > 0 && balance.Missing() > 0 {
-		return conflictf(NoRoom, "losing region %s would lock clients out: %s", d.Name, region.DescribeBalance(balance))
+		return conflictf(NoSpareCapacity, "losing region %s would lock clients out: %s", d.Name, region.DescribeBalance(balance))
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func has[T comparable](wanted *T, current T) bool { return wanted == nil || *wan
 
 // Splits returns how often a shard has been split in two, and whether another split is requested or planned.
 func Splits(state *rpc.ControlState, shard uint32) (done int, pending bool) {
-	// A reshard with a Share moves a fraction of the names, chosen by hash. The others move names by their patterns.
+	// A split with a Share moves a fraction of the names, chosen by hash. The others move names by their patterns.
 	isSplit := func(c *rpc.Cut) bool { return c.GetFrom() == shard && c.GetShare() != 0 }
 	for _, c := range state.GetRoutes().GetCuts() {
 		if isSplit(c) {

@@ -34,9 +34,9 @@ type Policy struct {
 	RetractOwn     bool       `json:"retract_own,omitempty" yaml:"retract_own" doc:"authors may retract their own messages"`
 	Spam           []SpamRule `json:"spam,omitempty" yaml:"spam"`
 	Raid           []SpamRule `json:"raid,omitempty" yaml:"raid" doc:"the rules that raid mode adds; empty: the built-in ones"`
-	Track          string     `json:"track,omitempty" yaml:"track" doc:"whether the rooms hold comments on a recorded video: off, on, or public to read them without a token"`
+	Track          string     `json:"track,omitempty" yaml:"track" doc:"whether the rooms contain comments on a recorded video: off, on, or public to read them without a token"`
 	Keep           string     `json:"keep,omitempty" yaml:"keep" doc:"forever turns retention off, as it is in tracks; retention turns it on again"`
-	QuotaMessages  uint32     `json:"quota_messages,omitempty" yaml:"quota_messages" doc:"how many messages a room that is kept forever may hold"`
-	QuotaBytes     Size       `json:"quota_bytes,omitempty" yaml:"quota_bytes" doc:"how many bytes it may hold"`
+	QuotaMessages  uint32     `json:"quota_messages,omitempty" yaml:"quota_messages" doc:"how many messages a room that is kept forever may contain"`
+	QuotaBytes     Size       `json:"quota_bytes,omitempty" yaml:"quota_bytes" doc:"how many bytes it may contain"`
 	HideModerators bool       `json:"hide_moderators,omitempty" yaml:"hide_moderators"`
 }

@@ -36,7 +36,7 @@ const (
 	Unconfirmed      Conflict = "confirmation_required" // rooms would lose messages or confinement
 	DrillRunning     Conflict = "drill_running"
 	DrillIsolated    Conflict = "cut_off"
-	NoRoom           Conflict = "no_room"
+	NoSpareCapacity  Conflict = "no_room"
 	NodesDown        Conflict = "nodes_down"
 	OldFilterVersion Conflict = "old_version"
 	LevelTooLow      Conflict = "forbidden"

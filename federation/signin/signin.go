@@ -37,7 +37,7 @@ type Service struct {
 	secure *pki.Credentials
 	client *client
 	log    *slog.Logger
-	turns  chan struct{} // a semaphore that admits maxAtOnce steps
+	slots  chan struct{} // a semaphore that admits maxAtOnce steps
 }
 
 // New reads the files of a valid configuration. The provider need not be reachable.
@@ -46,7 +46,7 @@ func New(cfg Config, secure *pki.Credentials, log *slog.Logger) (*Service, error
 	if err != nil {
 		return nil, err
 	}
-	return &Service{cfg: cfg, secure: secure, client: c, log: log, turns: make(chan struct{}, maxAtOnce)}, nil
+	return &Service{cfg: cfg, secure: secure, client: c, log: log, slots: make(chan struct{}, maxAtOnce)}, nil
 }
 
 // Handler serves the steps of a sign-in. They are for the console only, and are no part of the admin API.
@@ -82,11 +82,11 @@ func (s *Service) serve(w http.ResponseWriter, r *http.Request, route *rest.Rout
 	p.Write(w)
 }
 
-// wait takes one of the turns to talk to the provider, and returns the function that gives it back.
+// wait takes one of the slots to talk to the provider, and returns the function that gives it back.
 func (s *Service) wait(ctx context.Context) (func(), error) {
 	select {
-	case s.turns <- struct{}{}:
-		return func() { <-s.turns }, nil
+	case s.slots <- struct{}{}:
+		return func() { <-s.slots }, nil
 	case <-ctx.Done():
 		return nil, unavailable("too many sign-ins are waiting for the identity provider")
 	}

@@ -66,15 +66,15 @@ func (s *sender) deliver(lifetime, stream context.Context, b readEvents) error {
 		s.waitingEvents.Store(int64(len(events)))
 		s.oldestEventMS.Store(events[0].Time.UnixMilli())
 
-		if err := s.target.awaitTurn(stream, s); err != nil {
+		if err := s.target.acquireSlot(stream, s); err != nil {
 			return err
 		}
 		if time.Since(b.at) > freshFor {
-			s.target.endTurn()
+			s.target.releaseSlot()
 			return errStale
 		}
 		handled, err := s.try(lifetime, events)
-		s.target.endTurn()
+		s.target.releaseSlot()
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 // maxLatest is how many attempts, and how many skipped events, are remembered for each webhook.
 const maxLatest = 100
 
-// latest holds the newest records of this process, by webhook.
+// latest contains the newest records of this process, by webhook.
 type latest[T any] struct {
 	mu sync.Mutex     // guards the field below
 	by map[string][]T // the oldest first

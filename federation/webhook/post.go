@@ -38,7 +38,7 @@ type poster struct{ client *http.Client }
 func clientOptions(cfg Config) outbound.Options {
 	return outbound.Options{
 		Network:                cfg.Network,
-		Guard:                  newGuard(cfg).check,
+		Guard:                  newAddressCheck(cfg).check,
 		HTTP2:                  true,
 		PingTimeout:            postTimeout,
 		Timeout:                postTimeout,
@@ -71,7 +71,7 @@ const (
 	resultGone        = "gone"    // by status 410
 	resultTimeout     = "timeout"
 	resultUnreachable = "unreachable"
-	resultForbidden   = "forbidden" // by the guard
+	resultForbidden   = "forbidden" // by the address check
 )
 
 var results = []string{resultOK, resultRefused, resultGone, resultTimeout, resultUnreachable, resultForbidden}
@@ -136,7 +136,7 @@ func failure(err error) outcome {
 		}
 		err = wrapped.Err
 	}
-	if errors.Is(err, errGuarded) {
+	if errors.Is(err, errAddressRefused) {
 		return outcome{result: resultForbidden, err: err}
 	}
 	return outcome{result: resultUnreachable, err: err}

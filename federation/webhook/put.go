@@ -160,7 +160,7 @@ func (s *Service) checkURL(text string) error {
 		host = "127.0.0.1"
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		if err := s.guard.check(ip, u.Scheme != "http"); err != nil {
+		if err := s.addressCheck.check(ip, u.Scheme != "http"); err != nil {
 			return bad("%v", err)
 		}
 	}

@@ -58,8 +58,8 @@ func (t *target) follow(shard uint32) {
 	}
 }
 
-// awaitTurn waits until a sender may make its next request, or until ctx ends.
-func (t *target) awaitTurn(ctx context.Context, s *sender) error {
+// acquireSlot waits until a sender may make its next request, or until ctx ends.
+func (t *target) acquireSlot(ctx context.Context, s *sender) error {
 	for {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -92,7 +92,7 @@ func (t *target) awaitTurn(ctx context.Context, s *sender) error {
 	}
 }
 
-func (t *target) endTurn() { <-t.slots }
+func (t *target) releaseSlot() { <-t.slots }
 
 // resume lets all waiting senders try again at once.
 func (t *target) resume() {

@@ -56,16 +56,16 @@ type Core interface {
 // may be called at any time.
 type Service struct {
 	// Set by New, never changed.
-	cfg     Config
-	cluster Cluster
-	streams Streams
-	core    Core
-	keys    *keys // nil: this process delivers nothing
-	guard   *guard
-	poster  *poster
-	log     *slog.Logger
-	metrics *metrics
-	chance  func() float64
+	cfg          Config
+	cluster      Cluster
+	streams      Streams
+	core         Core
+	keys         *keys // nil: this process delivers nothing
+	addressCheck *addressCheck
+	poster       *poster
+	log          *slog.Logger
+	metrics      *metrics
+	chance       func() float64
 
 	attempts latest[service.WebhookAttempt]
 	skips    latest[service.SkippedEvent]
@@ -77,7 +77,7 @@ type Service struct {
 // New reads the secret file. Run starts the deliveries.
 func New(cfg Config, state Cluster, streams Streams, core Core, log *slog.Logger, registry prometheus.Registerer) (*Service, error) {
 	s := &Service{
-		cfg: cfg, cluster: state, streams: streams, core: core, guard: newGuard(cfg), log: log, metrics: newMetrics(registry), chance: rand.Float64,
+		cfg: cfg, cluster: state, streams: streams, core: core, addressCheck: newAddressCheck(cfg), log: log, metrics: newMetrics(registry), chance: rand.Float64,
 		targets: map[string]*target{},
 	}
 	s.poster = newPoster(clientOptions(cfg))

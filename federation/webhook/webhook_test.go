@@ -158,7 +158,7 @@ func TestDeliveryOfLargeEntryHasNoDuplicates(t *testing.T) {
 	})
 }
 
-// TestReceiverNeedsSetting: deliveries and tests pass the same guard. Names and
+// TestReceiverNeedsSetting: deliveries and tests pass the same address check. Names and
 // connections exist only in memory here.
 func TestReceiverNeedsSetting(t *testing.T) {
 	for _, c := range []struct {

@@ -231,7 +231,7 @@ func split(data []byte) (p sections, err error) {
 		return p, fmt.Errorf("%w: it does not begin like a bundle", ErrCorrupt)
 	}
 	if len(data) < preambleSize+checksumSize+kindSize {
-		return p, fmt.Errorf("%w: it is cut off", ErrCorrupt)
+		return p, fmt.Errorf("%w: it is truncated", ErrCorrupt)
 	}
 	if v := binary.BigEndian.Uint16(data[8:]); v > newestFormat {
 		return p, fmt.Errorf("%w: version %d instead of %d", ErrNewer, v, newestFormat)
@@ -250,7 +250,7 @@ func split(data []byte) (p sections, err error) {
 	signatureStart := end + checksumSize + kindSize
 	signatureSize := int64(len(data)) - signatureStart
 	if signatureSize < 0 {
-		return p, fmt.Errorf("%w: it is cut off", ErrCorrupt)
+		return p, fmt.Errorf("%w: it is truncated", ErrCorrupt)
 	}
 	if crc32.Checksum(data[:end], castagnoli) != binary.BigEndian.Uint32(data[end:]) {
 		return p, fmt.Errorf("%w: wrong checksum", ErrCorrupt)

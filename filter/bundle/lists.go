@@ -52,7 +52,7 @@ func parseLists(plain []byte, m *Manifest) ([]*filter.List, error) {
 	for _, info := range m.Lists {
 		size, n := binary.Uvarint(plain)
 		if n <= 0 || size > uint64(len(plain)-n) {
-			return nil, fmt.Errorf("%w: list %s is cut off", ErrCorrupt, info.Name)
+			return nil, fmt.Errorf("%w: list %s is truncated", ErrCorrupt, info.Name)
 		}
 
 		text := plain[n : n+int(size)]

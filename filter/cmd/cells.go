@@ -7,8 +7,8 @@ import (
 	"unicode"
 )
 
-// Usual names of table columns and JSON members. wordNames are those that hold a list's words, the likeliest first.
-// otherNames hold something else, and help to recognise a header.
+// Usual names of table columns and JSON members. wordNames are those that contain a list's words, the likeliest first.
+// otherNames contain something else, and help to recognise a header.
 var (
 	wordNames = []string{
 		"word", "words", "badword", "badwords", "bannedword", "bannedwords", "term", "terms", "keyword", "keywords", "phrase", "phrases",

@@ -37,7 +37,7 @@ func (s *set) compileSet(maxHits float64) *report {
 
 	s.checkOwnMatches(f)
 	s.warnIfOnlyExceptions()
-	r.Findings = corpus.Guard(f, s.entries)
+	r.Findings = corpus.CheckFalsePositives(f, s.entries)
 	s.reportExcessHits(r.Languages, maxHits, "raise --max-hits")
 	s.warnUntested(r.Gaps)
 	return r

@@ -132,7 +132,7 @@ func (o pushOptions) fromBundle(inputs []input, remarks io.Writer) (*parcel, err
 
 	var ruleSet set
 	ruleSet.addBundle(path, b)
-	ruleSet.guardPush(false) // only warn of many hits: "barrage filter compile" has already enforced --max-hits
+	ruleSet.checkFalsePositives(false) // only warn of many hits: "barrage filter compile" has already enforced --max-hits
 	if err := ruleSet.writeProblems(remarks); err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (o pushOptions) fromLists(inputs []input, remarks io.Writer) (*parcel, erro
 	}
 
 	if ruleSet.fatal == 0 {
-		ruleSet.guardPush(!o.AcceptHits)
+		ruleSet.checkFalsePositives(!o.AcceptHits)
 	}
 	if ruleSet.fatal > 0 {
 		return nil, errors.New(strings.Join(ruleSet.problems, "\n"))

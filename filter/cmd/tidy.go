@@ -100,7 +100,7 @@ const separators = ",;、，；،"
 // table row.
 const manyInOne = 20
 
-// splitLongLines splits lines that hold many words, such as "one, two, three".
+// splitLongLines splits lines that contain many words, such as "one, two, three".
 func (s *draft) splitLongLines(wordLines []int) string {
 	lines := s.lines
 	// Never split an exception. A native line, which has options, is considered only if it has a separator.

@@ -53,7 +53,7 @@ func isEntry(line string) bool {
 	return line != "" && line[0] != '#' && line[0] != '%'
 }
 
-// entries returns the indexes of the lines that hold words, and no tab.
+// entries returns the indexes of the lines that contain words, and no tab.
 func (s *draft) entries() (places []int) {
 	for i, line := range s.lines {
 		if isEntry(line) && !strings.Contains(strings.TrimSpace(line), "\t") {

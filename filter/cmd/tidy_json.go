@@ -172,7 +172,7 @@ func (w *jsonWords) addObject(n *node, record bool) error {
 		return nil
 	}
 
-	// A member such as "whitelist" holds innocent words, which must not become listed words.
+	// A member such as "whitelist" contains innocent words, which must not become listed words.
 	if len(members) == 0 || slices.ContainsFunc(members, func(c *node) bool { return allowNames.MatchString(c.name) }) {
 		return fmt.Errorf(`line %d: the list is JSON, but it is not clear which field has the words: %q; name that field "word" or "words", or write one word per line`,
 			n.line+1, clip(strings.Join(names[:min(memberCount, maxReported)], ", "), 200))

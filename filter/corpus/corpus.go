@@ -1,5 +1,5 @@
 // Package corpus has texts, word lists and evasions for measurements and tests, and the
-// guard, which tries a list on ordinary messages.
+// check for false positives, which tries a list on ordinary messages.
 //
 // All results depend only on the arguments: the same seed gives the same bytes on every
 // machine. The vocabulary is public data with frequencies (see README.md). The chat

@@ -101,7 +101,7 @@ func TestMessagesAreLikeLiveChat(t *testing.T) {
 
 // Few messages contain a listed word by chance, and the share of messages with a planted
 // word is as requested.
-func TestMessagesHoldPlantedWords(t *testing.T) {
+func TestMessagesContainPlantedWords(t *testing.T) {
 	need.Tier(t, need.Slow)
 	words := Words(1_000)
 	hits := func(messages [][]byte) (n int) {

@@ -44,7 +44,7 @@ func mapped(word string, to func(rune) rune) (string, bool) {
 }
 
 // circled writes a word in circles, parentheses or squares. These series of digits begin
-// with 1, so that is what the field zero holds here.
+// with 1, so that is what the field zero contains here.
 func circled(word string, seed uint64) (string, bool) {
 	s := pick(seeded(seed, word), []style{
 		{'Ⓐ', 'ⓐ', '①'},

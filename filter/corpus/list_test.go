@@ -59,7 +59,7 @@ func TestListHitsFewCleanMessages(t *testing.T) {
 	within(t, "share of clean messages hit", share(hits, len(clean)), 0, 0.0005)
 }
 
-func TestAllowedWordsHoldListedOnes(t *testing.T) {
+func TestAllowedWordsContainListedOnes(t *testing.T) {
 	entries := lowered()
 	listed := slices.DeleteFunc(slices.Clone(entries), func(e filter.Entry) bool { return e.Allow })
 	useless := 0
@@ -71,7 +71,7 @@ func TestAllowedWordsHoldListedOnes(t *testing.T) {
 	// English names such as Scunthorpe contain a listed word only if the list does not
 	// require word boundaries, but every such list has them.
 	if useless > 10 {
-		t.Errorf("%d allowed words hold no listed word", useless)
+		t.Errorf("%d allowed words contain no listed word", useless)
 	}
 }
 

@@ -31,8 +31,8 @@ func TestOrdinaryMessagesAllocateNothing(t *testing.T) {
 	for _, text := range []string{"well played, see https://example.com/clip", "主播今天状态真好 😀", "GG"} {
 		m := r.message("ann", text)
 		if n := testing.AllocsPerRun(10, func() {
-			r.guard.Check(rules, m, noon)
-			r.guard.Saw(rules, m.Room, m.User, m.Text, noon)
+			r.checker.Check(rules, m, noon)
+			r.checker.Saw(rules, m.Room, m.User, m.Text, noon)
 			rules.Words(m.Text)
 		}); n != 0 {
 			t.Errorf("%q: %v allocations", text, n)
@@ -49,10 +49,10 @@ func cpuTime(b *testing.B) time.Duration {
 }
 
 // BenchmarkRules has all ten rules on. Each message has a new key, and the texts come again only after the
-// window, so the guard's tables are used all over.
+// window, so the checker's tables are used all over.
 func BenchmarkRules(b *testing.B) {
 	usual, raid := spam.Compile(everyRule(""), nil, nil, false, corpus.Words(100)), spam.Compile(everyRule(""), nil, nil, true, nil)
-	guard, now := spam.NewGuard(), noon
+	checker, now := spam.NewChecker(), noon
 	var rooms [256]string
 	for i := range rooms {
 		rooms[i] = "live:" + strconv.Itoa(i)
@@ -63,14 +63,14 @@ func BenchmarkRules(b *testing.B) {
 			name string
 			do   func(spam.Message)
 		}{
-			{"Check", func(m spam.Message) { guard.Check(usual, m, now) }},
-			{"CheckInRaid", func(m spam.Message) { guard.Check(raid, m, now) }},
-			{"Saw", func(m spam.Message) { guard.Saw(usual, m.Room, m.User, m.Text, now) }},
+			{"Check", func(m spam.Message) { checker.Check(usual, m, now) }},
+			{"CheckInRaid", func(m spam.Message) { checker.Check(raid, m, now) }},
+			{"Saw", func(m spam.Message) { checker.Saw(usual, m.Room, m.User, m.Text, now) }},
 			{"CheckInBusyRaid", func(m spam.Message) {
 				m.Room, m.User = rooms[0], rooms[m.Key[0]%3] // too few users to end the search early
-				guard.Check(raid, m, now)
+				checker.Check(raid, m, now)
 			}},
-			{"SawInRaid", func(m spam.Message) { guard.Saw(raid, m.Room, m.User, m.Text, now) }},
+			{"SawInRaid", func(m spam.Message) { checker.Saw(raid, m.Room, m.User, m.Text, now) }},
 			{"Words", func(m spam.Message) { usual.Words(m.Text) }},
 		} {
 			b.Run(language+"/"+c.name, func(b *testing.B) {

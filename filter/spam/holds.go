@@ -10,7 +10,7 @@ import (
 // with them counts nothing twice.
 func (r *Rules) WithoutHolds() *Rules {
 	rest := *r
-	rest.list = slices.Clone(r.list) // a Guard remembers rules by their position, so none is removed
+	rest.list = slices.Clone(r.list) // a Checker remembers rules by their position, so none is removed
 	for i := range rest.list {
 		if rest.list[i].action == filter.Hold {
 			rest.list[i].action = filter.Pass

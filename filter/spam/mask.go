@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// Mask applies the rules whose action is "mask" to a text. hit is what Guard.Check returned. The result
+// Mask applies the rules whose action is "mask" to a text. hit is what Checker.Check returned. The result
 // is not longer than the text, and empty only if the text is. It may be the text itself.
 func (r *Rules) Mask(text []byte, hit Hit) []byte {
 	if r == nil || len(text) == 0 {

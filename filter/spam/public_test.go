@@ -39,7 +39,7 @@ func replayLog(r *room, lines []logLine, slowMode time.Duration) replay {
 		}
 		m := r.message(l.user, l.text)
 		m.TooSoon = l.at.Sub(published[l.user]) < slowMode
-		hit := r.guard.Check(r.rules, m, l.at)
+		hit := r.checker.Check(r.rules, m, l.at)
 		switch {
 		case m.TooSoon:
 			result.slow++
@@ -49,13 +49,13 @@ func replayLog(r *room, lines []logLine, slowMode time.Duration) replay {
 			result.stopped++
 		default:
 			published[l.user] = l.at
-			r.guard.Saw(r.rules, m.Room, m.User, m.Text, l.at)
+			r.checker.Saw(r.rules, m.Room, m.User, m.Text, l.at)
 		}
 		if hit.Action != filter.Block || hit.Excused {
 			continue
 		}
 		strikes[l.user] = append(slices.DeleteFunc(strikes[l.user], func(o logLine) bool { return l.at.Sub(o.at) > time.Minute }), l)
-		if mute := r.guard.Strike(r.rules, m, l.at); mute > 0 {
+		if mute := r.checker.Strike(r.rules, m, l.at); mute > 0 {
 			mutedUntil[l.user], result.muted[l.user] = l.at.Add(mute), append(result.muted[l.user], strikes[l.user]...)
 		}
 	}
@@ -173,7 +173,7 @@ func TestRaidModeOnBusyConversation(t *testing.T) {
 	}
 	r, stopped := newRaidRoom(), 0
 	for _, l := range lines {
-		if r.guard.Check(r.rules, r.message(l.user, l.text), l.at).Rule == protocol.RuleCrowd {
+		if r.checker.Check(r.rules, r.message(l.user, l.text), l.at).Rule == protocol.RuleCrowd {
 			stopped++
 		}
 	}

@@ -25,12 +25,12 @@ func TestSimilarTextsCountByUserRoomAndWindow(t *testing.T) {
 		}
 	}
 	for i := range 500 {
-		r.guard.Saw(r.rules, fmt.Sprint("other", i), fmt.Sprint(i), []byte(advert), noon)
+		r.checker.Saw(r.rules, fmt.Sprint("other", i), fmt.Sprint(i), []byte(advert), noon)
 	}
 	for _, word := range []string{"one", "two", "three", "four"} {
 		expect("", "ann", word)
 	}
-	r.guard.Saw(r.rules, "live", "bob", []byte(advert+"on another edge"), noon)
+	r.checker.Saw(r.rules, "live", "bob", []byte(advert+"on another edge"), noon)
 	expect("", "cy", "five")
 	expect("crowd", "dee", "six")
 	if hit := r.send("dee", "how many viewers does this channel have?"); hit.Rule != "" {
@@ -123,8 +123,8 @@ func TestRetryIsCountedWhenRaidModeHasBegun(t *testing.T) {
 	r, raid := newRoom(usual), newRaidRoom(usual).rules
 	for user, want := range []string{"", "", "", "crowd"} {
 		m := r.message(fmt.Sprint(user), advert)
-		r.guard.Check(r.rules, m, noon)
-		if hit := r.guard.Check(raid, m, noon); hit.Rule != want {
+		r.checker.Check(r.rules, m, noon)
+		if hit := r.checker.Check(raid, m, noon); hit.Rule != want {
 			t.Errorf("user %d: %+v, want %q", user, hit, want)
 		}
 	}

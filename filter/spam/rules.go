@@ -1,7 +1,7 @@
 // Package spam evaluates messages by their form and by how often they are sent: the spam rules of a policy or a room,
 // raid mode, and a room's own blocked words. It has no clock, no I/O and no goroutines.
 //
-// Rules are compiled for each room and never change. A Guard has the counts of all rooms of an edge, in tables of
+// Rules are compiled for each room and never change. A Checker has the counts of all rooms of an edge, in tables of
 // a fixed size. The package does not know who is exempt, and does not carry out a verdict.
 package spam
 
@@ -21,7 +21,7 @@ type Hit struct {
 	Action filter.Action
 	Rule   string // one of protocol.SpamRuleNames, or protocol.RuleWords
 	Match  string // the link or the word as it is in the text; empty for other rules
-	// Excused is set if the sender may only have joined a cheer or a chant. The hit must not lead to Guard.Strike.
+	// Excused is set if the sender may only have joined a cheer or a chant. The hit must not lead to Checker.Strike.
 	Excused bool
 }
 
@@ -200,7 +200,7 @@ func (r *Rules) mutes() bool {
 	return r != nil && len(r.list) > 0 && r.list[len(r.list)-1].kind == hits
 }
 
-// CountsRepeats reports whether a rule counts copies of a text, so that Guard.Saw has work to do.
+// CountsRepeats reports whether a rule counts copies of a text, so that Checker.Saw has work to do.
 func (r *Rules) CountsRepeats() bool { return r != nil && len(r.list) > 0 && r.list[0].kind <= crowd }
 
 // evaluate returns the strongest verdict. repeated has the bits of the rules whose counts are above their limits.

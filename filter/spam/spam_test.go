@@ -22,16 +22,16 @@ var noon = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
 
 const advert = "best viewers for your channel, ask me how"
 
-// A room sends messages to a guard, each with a new key.
+// A room sends messages to a checker, each with a new key.
 type room struct {
-	guard *spam.Guard
-	rules *spam.Rules
-	now   time.Time
-	sent  int
+	checker *spam.Checker
+	rules   *spam.Rules
+	now     time.Time
+	sent    int
 }
 
 func newRoom(rules ...*wire.SpamRule) *room {
-	return &room{guard: spam.NewGuard(), rules: spam.Compile(rules, nil, nil, false, nil), now: noon}
+	return &room{checker: spam.NewChecker(), rules: spam.Compile(rules, nil, nil, false, nil), now: noon}
 }
 
 func (r *room) message(user, text string) spam.Message {
@@ -40,7 +40,7 @@ func (r *room) message(user, text string) spam.Message {
 }
 
 func (r *room) send(user, text string) spam.Hit {
-	return r.guard.Check(r.rules, r.message(user, text), r.now)
+	return r.checker.Check(r.rules, r.message(user, text), r.now)
 }
 
 // everyRule returns all rules with their defaults.
@@ -142,7 +142,7 @@ func TestRepeatsSeeThroughDisguises(t *testing.T) {
 	}
 	elsewhere := r.message("ann", "buy my stuff")
 	elsewhere.Room = "other"
-	if r.send("bob", "buy my stuff").Rule != "" || r.guard.Check(r.rules, elsewhere, r.now).Rule != "" {
+	if r.send("bob", "buy my stuff").Rule != "" || r.checker.Check(r.rules, elsewhere, r.now).Rule != "" {
 		t.Error("another user or room is affected")
 	}
 	r.now = r.now.Add(30 * time.Second)
@@ -155,17 +155,17 @@ func TestRetryGetsSameVerdict(t *testing.T) {
 	r := newRoom(&wire.SpamRule{Rule: "repeats", Action: "mask"})
 	first := r.message("ann", advert)
 	for range 5 {
-		r.guard.Check(r.rules, first, noon)
+		r.checker.Check(r.rules, first, noon)
 	}
 	if r.send("ann", advert).Rule != "" {
 		t.Error("retries were counted")
 	}
 	third := r.message("ann", advert)
-	hit := r.guard.Check(r.rules, third, noon)
+	hit := r.checker.Check(r.rules, third, noon)
 	if got := r.rules.Mask(third.Text, hit); string(got) != strings.Repeat("*", len(advert)) {
 		t.Errorf("the third copy is %q", got)
 	}
-	if r.guard.Check(r.rules, first, noon).Rule != "" || r.guard.Check(r.rules, third, noon.Add(time.Minute)) != hit {
+	if r.checker.Check(r.rules, first, noon).Rule != "" || r.checker.Check(r.rules, third, noon.Add(time.Minute)) != hit {
 		t.Error("a retry has another verdict")
 	}
 }
@@ -200,7 +200,7 @@ func TestCrowdMayCheerButNotAdvertise(t *testing.T) {
 
 func TestMessagesOfOtherEdgesCountOnce(t *testing.T) {
 	r := newRoom(&wire.SpamRule{Rule: "repeats"}, &wire.SpamRule{Rule: "crowd", Limit: new(uint32(3))})
-	saw := func(user string) { r.guard.Saw(r.rules, "live", user, []byte(advert), noon) }
+	saw := func(user string) { r.checker.Saw(r.rules, "live", user, []byte(advert), noon) }
 	for range 2 {
 		if r.send("ann", advert).Rule != "" {
 			t.Error("a message of this edge is counted twice")
@@ -224,7 +224,7 @@ func TestConcurrentCopiesPassOnlyUpToTheLimit(t *testing.T) {
 	for range 50 {
 		m := r.message("ann", advert)
 		group.Go(func() {
-			if r.guard.Check(r.rules, m, noon).Rule == "" {
+			if r.checker.Check(r.rules, m, noon).Rule == "" {
 				passed.Add(1)
 			}
 		})
@@ -240,10 +240,10 @@ func TestFloodDoesNotEvictRepeater(t *testing.T) {
 	r.send("ann", advert)
 	r.send("ann", advert)
 	for i := range 600_000 {
-		r.guard.Saw(r.rules, "live", fmt.Sprint(i), []byte("hi"), noon)
+		r.checker.Saw(r.rules, "live", fmt.Sprint(i), []byte("hi"), noon)
 	}
 	if r.send("ann", advert).Rule == "" || r.send("bob", advert).Rule != "" {
-		t.Error("wrong verdicts in a full guard")
+		t.Error("wrong verdicts in a full checker")
 	}
 }
 
@@ -255,7 +255,7 @@ func TestHitsMuteOnce(t *testing.T) {
 			if i == 2 {
 				want = 5 * time.Second
 			}
-			if mute, retry := r.guard.Strike(r.rules, m, r.now), r.guard.Strike(r.rules, m, r.now); mute != want || retry != 0 {
+			if mute, retry := r.checker.Strike(r.rules, m, r.now), r.checker.Strike(r.rules, m, r.now); mute != want || retry != 0 {
 				t.Errorf("hit %d: %v, and %v for its retry", i+1, mute, retry)
 			}
 		}
@@ -287,8 +287,8 @@ func TestPolicyRoomAndRaidCombine(t *testing.T) {
 	}
 	none := spam.Compile(policy, list{{Rule: "links", Action: "pass"}}, policy, false, nil)
 	m := r.message("ann", "evil.io")
-	r.guard.Saw(none, m.Room, m.User, m.Text, noon)
-	if none != nil || none.CountsRepeats() || r.guard.Strike(none, m, noon) != 0 || string(none.MaskWords(none.Mask(m.Text, spam.Hit{}))) != "evil.io" {
+	r.checker.Saw(none, m.Room, m.User, m.Text, noon)
+	if none != nil || none.CountsRepeats() || r.checker.Strike(none, m, noon) != 0 || string(none.MaskWords(none.Mask(m.Text, spam.Hit{}))) != "evil.io" {
 		t.Error("no rule is on, but something happens")
 	}
 }
@@ -326,7 +326,7 @@ func TestAttemptsThatSlowModeRefusesAreNoRepeats(t *testing.T) {
 	tooSoon := func() filter.Action {
 		m := r.message("ann", advert)
 		m.TooSoon = true
-		return r.guard.Check(r.rules, m, r.now).Action
+		return r.checker.Check(r.rules, m, r.now).Action
 	}
 	got := []filter.Action{tooSoon(), tooSoon(), r.send("ann", advert).Action, tooSoon()}
 	if want := []filter.Action{filter.Pass, filter.Pass, filter.Pass, filter.Block}; !slices.Equal(got, want) {

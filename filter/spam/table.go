@@ -22,11 +22,11 @@ type entry struct {
 
 type counts [2]uint16
 
-// The indexes in counts. The second element has a different use in each of a Guard's two tables.
+// The indexes in counts. The second element has a different use in each of a Checker's two tables.
 const (
-	checked = 0 // the messages that Guard.Check has counted on this edge
-	seen    = 1 // in Guard.counts: the committed messages that Guard.Saw has counted, from all edges
-	verdict = 1 // in Guard.keys: the bits of the rules that the key's first attempt broke
+	checked = 0 // the messages that Checker.Check has counted on this edge
+	seen    = 1 // in Checker.counts: the committed messages that Checker.Saw has counted, from all edges
+	verdict = 1 // in Checker.keys: the bits of the rules that the key's first attempt broke
 )
 
 const maxCount = math.MaxUint16 - 1

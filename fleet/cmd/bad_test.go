@@ -73,7 +73,7 @@ func TestBadInput(t *testing.T) {
 		"unknown key; did you mean namespace?":               {"name: live", "name: live\nnamespac: x"},
 		"region ap has 0 clusters: name 1 to 16":             {"      - {name: ap-1, domain: ap-1.example.com, voters: 1}", "      []"},
 		`there is already a region "eu", on line`:            {"- name: us", "- name: eu"},
-		"us, ap hold 2 of 3 votes: a version that breaks":    {"{regions: [us]", "{regions: [us, ap]"},
+		"us, ap have 2 of 3 votes: a version that breaks":    {"{regions: [us]", "{regions: [us, ap]"},
 		"want sha256: and 64 digits; a tag alone may be mov": {good, "1.5.0"},
 	} {
 		if !strings.Contains(text, c[0]) {

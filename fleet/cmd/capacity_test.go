@@ -49,7 +49,7 @@ func TestCommandRaisesAndReturns(t *testing.T) {
 	wantEqual(t, "the commit after the return", w.subjects()[5], "fleet: begin to roll back 1.5.0 from eu-1, us-1, ap-1")
 	wantEqual(t, "the image of ap-1", w.runs("ap-1"), good)
 
-	// The reverted image stays out, but does not hold up more edges.
+	// The reverted image stays out, but does not block more edges.
 	w.edit(next, "1.5.0")
 	w.replace("max: 70", "max: 80")
 	_, err := w.run("plan", "--kubeconfig", w.kubeconfig)

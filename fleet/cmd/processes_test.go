@@ -82,7 +82,7 @@ func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
 		{edge, "  tolerations: [{key: 'pool=chat:NoSchedule'}]", "Kubernetes refuses the key"},
 		{edge, "  origins: ['https://www.example.com/']", "listen.origins"},
 		{edge, "  memory: 127Mi", "use 128MiB or more"},
-		{top, "namespace: kube-system", "cut off all other pods"},
+		{top, "namespace: kube-system", "isolate all other pods"},
 		{top, "patches: [{target: {kind: Deployment}, patch: {spec: {template: {spec: {containers: [{name: barrage}]}}}}}]", "the container barrage has no image"},
 		{top, "services: {edge-api: {class: x}}", "set type: LoadBalancer"},
 		{top, "patches: [{target: {name: egde}, patch: {metadata: {labels: {a: b}}}}]", "fleet.yaml:6: patches[0]: no object matches"},

@@ -97,9 +97,9 @@ func TestRollbackReplacesLowerVoterFirst(t *testing.T) {
 	failed := w.voterSet()
 	w.setVoters("rdr", old, failed, failed)
 	step("rolling back")
-	held := w.voterSet()
-	if held.Spec.UpdateStrategy.Type != appsv1.OnDeleteStatefulSetStrategyType || held.Spec.Template.String() != old.Spec.Template.String() {
-		t.Fatalf("want the old template, and no rolling update: %v", held.Spec.UpdateStrategy)
+	paused := w.voterSet()
+	if paused.Spec.UpdateStrategy.Type != appsv1.OnDeleteStatefulSetStrategyType || paused.Spec.Template.String() != old.Spec.Template.String() {
+		t.Fatalf("want the old template, and no rolling update: %v", paused.Spec.UpdateStrategy)
 	}
 	if pin := w.show("clusters/eu/eu-1/core/rollout.yaml"); !strings.Contains(pin, "under way") {
 		t.Errorf("the level may rise: %s", pin)
@@ -108,9 +108,9 @@ func TestRollbackReplacesLowerVoterFirst(t *testing.T) {
 	step("kubectl --context eu-1 -n barrage delete pod core-eu-1-1")
 	w.lists.Delete("eu-1/core-eu-1-1")
 	step("replacing core-eu-1-1")
-	w.setVoters("rdr", old, held, failed)
+	w.setVoters("rdr", old, paused, failed)
 	step("core-eu-1-1 is down")
-	w.setVoters("rrr", old, held, failed)
+	w.setVoters("rrr", old, paused, failed)
 	step("restored the core nodes' files of eu-1")
 	step("was rolled back")
 	w.mu.Lock()

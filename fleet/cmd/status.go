@@ -112,7 +112,7 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 
 // mainProblem returns the most important problem of a cluster; empty if it has none.
 func mainProblem(r *controller.ClusterStatus) string {
-	// From most to least important: the cluster does not follow the repository (Held), a part is suspended or has no
+	// From most to least important: the cluster does not follow the repository (SyncBlocked), a part is suspended or has no
 	// address, Flux cannot fetch (Source), there is a conflict, a part is not ready, an endpoint is unreachable.
 	problem := cmp.Or(r.Source, r.Conflict)
 	hasCause := slices.ContainsFunc(r.Parts, func(p rollout.Part) bool { return !controller.IsReady(p) && !p.Queued })
@@ -127,8 +127,8 @@ func mainProblem(r *controller.ClusterStatus) string {
 		}
 	}
 
-	if r.Held != "" {
-		problem = r.Held
+	if r.SyncBlocked != "" {
+		problem = r.SyncBlocked
 	}
 	if problem == "" && len(r.Unreachable) > 0 {
 		problem = strings.Join(r.Unreachable, "; ") + "; check DNS and the load balancer, or use --skip-endpoints"

@@ -43,7 +43,7 @@ func TestDrillTakesRegionAway(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	var r struct {
-		Held     bool
+		Passed   bool    `json:"held"`
 		Recovery float64 `json:"recovery_ms"`
 		Regions  []string
 		Account  struct {
@@ -59,7 +59,7 @@ func TestDrillTakesRegionAway(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
 		t.Fatal(err)
 	}
-	if a := r.Account; r.Held || a.Sent < 100 || a.Acknowledged != a.Sent || a.Delivered != 12*a.Sent || len(a.Errors)+len(a.Broken) > 0 {
+	if a := r.Account; r.Passed || a.Sent < 100 || a.Acknowledged != a.Sent || a.Delivered != 12*a.Sent || len(a.Errors)+len(a.Broken) > 0 {
 		t.Errorf("the account: %s", out)
 	}
 	if r.Recovery < 1000 || strings.Join(r.Regions, " ") != "ap eu us" || r.Account.Regions[1].Silence < 1000 {

@@ -106,8 +106,8 @@ func (g *gate) signServer() (string, error) {
 	return g.signClaims(serverUser, token.Claims{Rooms: everywhere(protocol.RoleOwner, token.ServerVerbs()...)}, serverLife)
 }
 
-// guard refuses requests without the access token, if one is required.
-func (g *gate) guard(next http.HandlerFunc) http.HandlerFunc {
+// requireAccess refuses requests without the access token, if one is required.
+func (g *gate) requireAccess(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		presented, isBearer := strings.CutPrefix(r.Header.Get(accessHeader), "Bearer ")
 		if g.access != "" && (!isBearer || subtle.ConstantTimeCompare([]byte(presented), []byte(g.access)) != 1) {

@@ -59,17 +59,17 @@ func (p *page) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(static))
 	mux.HandleFunc("GET /dev/info", p.serveInfo)
-	mux.HandleFunc("GET /dev/token", forLocalPages(p.gate.guard(p.gate.serveToken)))
+	mux.HandleFunc("GET /dev/token", forLocalPages(p.gate.requireAccess(p.gate.serveToken)))
 	if p.state != nil {
-		mux.HandleFunc("GET /dev/home", p.gate.guard(p.serveHome))
+		mux.HandleFunc("GET /dev/home", p.gate.requireAccess(p.serveHome))
 	}
 	if p.words != nil {
-		mux.HandleFunc("GET /dev/words", p.gate.guard(p.words.serveHeld))
-		mux.HandleFunc("POST /dev/words", p.gate.guard(p.words.serveHold))
+		mux.HandleFunc("GET /dev/words", p.gate.requireAccess(p.words.serveHeld))
+		mux.HandleFunc("POST /dev/words", p.gate.requireAccess(p.words.serveHold))
 	}
 	if p.demo != nil {
-		mux.HandleFunc("GET /dev/demo", p.gate.guard(p.demo.handler((*demo.Demo).ServeBoard)))
-		mux.HandleFunc("POST /dev/demo/outage", p.gate.guard(p.demo.handler((*demo.Demo).ServeOutage)))
+		mux.HandleFunc("GET /dev/demo", p.gate.requireAccess(p.demo.handler((*demo.Demo).ServeBoard)))
+		mux.HandleFunc("POST /dev/demo/outage", p.gate.requireAccess(p.demo.handler((*demo.Demo).ServeOutage)))
 	}
 
 	protected := http.NewCrossOriginProtection().Handler(mux) // pages of other origins may read, but not change anything

@@ -109,7 +109,7 @@ type report struct {
 	Recovery  float64      `json:"recovery_ms"` // the longest wait of a publisher or a viewer
 	Objective int64        `json:"objective_ms"`
 	Touched   bool         `json:"touched"` // the clients depended on the part that was isolated
-	Held      bool         `json:"held"`    // the drill has passed
+	Passed    bool         `json:"held"`    // the drill has passed
 	Regions   []string     `json:"regions"` // names of the entries of account.regions, in the same order
 	Account   *soak.Report `json:"account"`
 }
@@ -238,7 +238,7 @@ func (d *drill) run(ctx context.Context) error {
 			return
 		}
 
-		// This cannot wait until Run returns, because the clients first finish messages that the outage may hold up.
+		// This cannot wait until Run returns, because the clients first finish messages that the outage may delay.
 		interrupted = errors.New("interrupted after the outage had ended")
 		if !sleep(ctx, d.timeLeft()) {
 			interrupted = fmt.Errorf("interrupted; %s", d.endOutage(ctx))
@@ -285,7 +285,7 @@ func (d *drill) prepare(ctx context.Context) error {
 
 	// Check that the other regions have spare capacity for the clients of an isolated region.
 	planned := service.Drill{Part: d.part, Name: d.name, Force: d.force}
-	if err := planned.CheckRoom(clusterStatus); err != nil {
+	if err := planned.CheckSpareCapacity(clusterStatus); err != nil {
 		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
 	}
 
@@ -415,12 +415,12 @@ func (d *drill) evaluate(account *soak.Report) error {
 		Recovery: max(account.Max, account.ViewerSilence), Objective: d.Recovery.Milliseconds(),
 		Touched: d.touched(account), Regions: d.regions, Account: account,
 	}
-	r.Held = r.Touched && r.Recovery <= float64(r.Objective) && len(account.Errors)+len(account.Broken) == 0
+	r.Passed = r.Touched && r.Recovery <= float64(r.Objective) && len(account.Errors)+len(account.Broken) == 0
 	if err := d.print(&r); err != nil {
 		return err
 	}
 
-	if r.Held {
+	if r.Passed {
 		return nil
 	}
 

@@ -111,7 +111,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", o.out, err)
 	}
-	fmt.Fprintf(stderr, "%s holds %s for %s\n", o.out, tag, strings.Join(built, ","))
+	fmt.Fprintf(stderr, "%s contains %s for %s\n", o.out, tag, strings.Join(built, ","))
 
 	if o.push {
 		if err := push(ctx, o.out, tag); err != nil {

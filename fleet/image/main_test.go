@@ -131,7 +131,7 @@ func TestImageContents(t *testing.T) {
 		files := filesOf(t, image)
 		names := slices.Sorted(maps.Keys(files))
 		if want := []string{"LICENSES.txt", "barrage", "data", "etc", "etc/ssl", "etc/ssl/certs", "etc/ssl/certs/ca-certificates.crt", "tmp"}; !slices.Equal(names, want) {
-			t.Errorf("%s holds %q", d.Platform, names)
+			t.Errorf("%s contains %q", d.Platform, names)
 		}
 		if pool := x509.NewCertPool(); !pool.AppendCertsFromPEM(files["etc/ssl/certs/ca-certificates.crt"]) {
 			t.Error("the certificates cannot be read")

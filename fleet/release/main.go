@@ -39,7 +39,7 @@ const (
 	number     = `(0|[1-9]\d*)`
 	identifier = `(0|[1-9]\d*|\d*[A-Za-z-][0-9A-Za-z-]*)`
 	// semver is a semantic version without build metadata, which npm drops and tags of
-	// images cannot hold.
+	// images cannot contain.
 	semver = number + `\.` + number + `\.` + number + `(-` + identifier + `(\.` + identifier + `)*)?`
 )
 
@@ -113,7 +113,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 
-	fmt.Fprintf(stderr, "%s holds release %s\n", *out, *version)
+	fmt.Fprintf(stderr, "%s contains release %s\n", *out, *version)
 	_, err = stdout.Write(checksums)
 	return err
 }
@@ -165,7 +165,7 @@ func build(ctx context.Context, source, version string, platforms []v1.Platform,
 	return files, nil
 }
 
-// imageArchive returns the image in the format of "docker save". It holds one platform,
+// imageArchive returns the image in the format of "docker save". It contains one platform,
 // because that is what every version of Docker and Podman can load.
 func imageArchive(p pack.Program) ([]byte, error) {
 	image, err := p.Image()

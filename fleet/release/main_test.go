@@ -143,7 +143,7 @@ func TestReleaseContents(t *testing.T) {
 		prefix + "_licenses.txt", forLinux + ".image.tar", forLinux + ".tar.gz",
 	}
 	if got, err := earlierFiles("."); !slices.Equal(got, want) {
-		t.Fatalf("the folder holds %q, %v; want %q", got, err, want)
+		t.Fatalf("the folder contains %q, %v; want %q", got, err, want)
 	}
 	var sums []byte
 	for _, file := range want[1:] {
@@ -163,7 +163,7 @@ func TestReleaseContents(t *testing.T) {
 	}
 	image := imageFiles(t, forLinux+".image.tar", "barrage:1.2.3-rc.1")
 	if !bytes.Equal(image["barrage"], program) {
-		t.Error("the image and the archive hold different programs")
+		t.Error("the image and the archive contain different programs")
 	}
 	if manifest := archive(t, want[2])["package/package.json"].Content; !bytes.Contains(manifest, []byte(`"1.2.3-rc.1"`)) {
 		t.Errorf("the npm package has another version: %s", manifest)

@@ -147,7 +147,7 @@ func (c Config) machine() (machine, error) {
 		return fresh, nil
 	}
 
-	// The flags must agree with what the directory already holds.
+	// The flags must agree with what the directory already contains.
 	switch {
 	case c.Name != "" && c.Name != m.Name:
 		return m, fmt.Errorf("%s belongs to the machine %s, whose name cannot change; remove name", m.dir, m.Name)

@@ -91,13 +91,13 @@ func (ms *membership) join(ctx context.Context) error {
 		return err
 	}
 
-	var guards guard.Set
+	var accessSettings guard.Set
 	if !ms.cfg.JoinForce {
-		if guards, err = ms.guards(); err != nil {
+		if accessSettings, err = ms.accessSettings(); err != nil {
 			return err
 		}
 	}
-	grant, err := enroll.Client{Name: ms.m.Name, Key: key, Overrides: ms.cfg.Core.Dial}.Join(ctx, ms.cfg.Join, guards)
+	grant, err := enroll.Client{Name: ms.m.Name, Key: key, Overrides: ms.cfg.Core.Dial}.Join(ctx, ms.cfg.Join, accessSettings)
 	if err != nil {
 		return err
 	}

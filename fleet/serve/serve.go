@@ -201,9 +201,9 @@ func (s *server) startCore(ctx context.Context) error {
 
 	joins := &enroll.Server{
 		Core: rpc.NewOperatorClient(conn), State: s.state, Life: s.cfg.CertificateLife,
-		Keys:        func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
-		CheckGuards: func(joining guard.Set) error { return s.checkJoin(joining, s.state().GetPolicies()) },
-		TokenKeys:   s.tokenKeys.Store, Rotate: s.tokenKeys.rotate,
+		Keys:                func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
+		CheckAccessSettings: func(joining guard.Set) error { return s.checkJoin(joining, s.state().GetPolicies()) },
+		TokenKeys:           s.tokenKeys.Store, Rotate: s.tokenKeys.rotate,
 	}
 	if joins.CA, err = pki.LoadCA(s.m.path(keysDir)); err != nil {
 		return err

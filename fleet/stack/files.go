@@ -64,7 +64,7 @@ func ReadOrCreate(path string, content func() ([]byte, error)) ([]byte, error) {
 	return text, durable.Write(path, 0o600, text)
 }
 
-// pendingCA holds the certificate of a new CA until its key is written. If the key exists without the certificate,
+// pendingCA contains the certificate of a new CA until its key is written. If the key exists without the certificate,
 // this file shows that a start was interrupted, and not that the certificate was lost.
 const pendingCA = pki.FileCA + ".pending"
 

@@ -57,9 +57,9 @@ type Published struct {
 
 // A Server answers the Kubernetes API server's aggregator.
 type Server struct {
-	listener net.Listener
-	http     *http.Server
-	guard    *guard // nil: every client may read the metrics
+	listener   net.Listener
+	http       *http.Server
+	authoriser *authoriser // nil: every client may read the metrics
 }
 
 // Listen opens the listener. Serve serves requests.
@@ -72,9 +72,9 @@ func Listen(ctx context.Context, cfg Config, region string, published Published,
 	if err != nil {
 		return nil, fmt.Errorf("external metrics: %w", err)
 	}
-	var g *guard
+	var auth *authoriser
 	if !cfg.Open {
-		if g, err = newGuard(ctx, cfg.Kubeconfig, log); err != nil {
+		if auth, err = newAuthoriser(ctx, cfg.Kubeconfig, log); err != nil {
 			return nil, fmt.Errorf("external metrics: %w", err)
 		}
 	}
@@ -85,12 +85,12 @@ func Listen(ctx context.Context, cfg Config, region string, published Published,
 	}
 
 	log.Info("external metrics listener", "address", ln.Addr().String(), "open", cfg.Open)
-	server := httpserver.New(newHandler(g, metrics{region, published}), httpserver.Options{
+	server := httpserver.New(newHandler(auth, metrics{region, published}), httpserver.Options{
 		Log: log, FaultLevel: slog.LevelDebug, TLS: secure,
 		OnlyHTTP1:      true, // so that each connection has only one request at a time
 		MaxHeaderBytes: maxHeader, ReadHeaderTimeout: headerWithin, ReadTimeout: requestWithin, WriteTimeout: requestWithin, IdleTimeout: idleWithin,
 	})
-	return &Server{listener: ln, guard: g, http: server}, nil
+	return &Server{listener: ln, authoriser: auth, http: server}, nil
 }
 
 // Addr returns the address of the listener.
@@ -103,8 +103,8 @@ func (s *Server) Serve(ctx context.Context) error {
 	var following sync.WaitGroup
 	defer following.Wait()
 	defer cancel()
-	if s.guard != nil {
-		following.Go(func() { s.guard.follow(inner) })
+	if s.authoriser != nil {
+		following.Go(func() { s.authoriser.follow(inner) })
 	}
 
 	served := make(chan error, 1)

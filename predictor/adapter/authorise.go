@@ -17,7 +17,7 @@ const masters = "system:masters"
 
 // authorise returns nil if the user may make the request, otherwise the reason for
 // the refusal.
-func (g *guard) authorise(r *http.Request, u user, namespace, metric string) error {
+func (a *authoriser) authorise(r *http.Request, u user, namespace, metric string) error {
 	if slices.Contains(u.Groups, masters) {
 		return nil
 	}
@@ -36,10 +36,10 @@ func (g *guard) authorise(r *http.Request, u user, namespace, metric string) err
 		question.NonResourceAttributes = &authorisation.NonResourceAttributes{Path: r.URL.Path, Verb: strings.ToLower(r.Method)}
 	}
 
-	status, err := g.reviewAccess(r, question)
+	status, err := a.reviewAccess(r, question)
 	switch {
 	case err != nil:
-		return g.unavailable(err)
+		return a.unavailable(err)
 	case status.Allowed && !status.Denied:
 		return nil
 	case metric != "":
@@ -49,16 +49,16 @@ func (g *guard) authorise(r *http.Request, u user, namespace, metric string) err
 }
 
 // reviewAccess asks the cluster whether a user has a permission.
-func (g *guard) reviewAccess(r *http.Request, question authorisation.SubjectAccessReviewSpec) (authorisation.SubjectAccessReviewStatus, error) {
+func (a *authoriser) reviewAccess(r *http.Request, question authorisation.SubjectAccessReviewSpec) (authorisation.SubjectAccessReviewStatus, error) {
 	key := encode(question)
-	if status, ok := g.accessCache.get(key, time.Now()); ok {
+	if status, ok := a.accessCache.get(key, time.Now()); ok {
 		return status, nil
 	}
 
 	q := &authorisation.SubjectAccessReview{Spec: question}
-	if err := review(r.Context(), g.api.accessReviews, "subjectaccessreviews", q); err != nil {
+	if err := review(r.Context(), a.api.accessReviews, "subjectaccessreviews", q); err != nil {
 		return authorisation.SubjectAccessReviewStatus{}, err
 	}
-	g.accessCache.put(key, q.Status, time.Now())
+	a.accessCache.put(key, q.Status, time.Now())
 	return q.Status, nil
 }

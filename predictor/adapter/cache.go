@@ -44,13 +44,13 @@ func (c *cache[A]) put(question []byte, response A, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.responses) >= maxCacheEntries {
-		c.makeRoom(now)
+		c.evict(now)
 	}
 	c.responses[sha256.Sum256(question)] = cacheEntry[A]{response, now.Add(rememberFor)}
 }
 
-// makeRoom removes expired responses or, if there are none, any one response.
-func (c *cache[A]) makeRoom(now time.Time) {
+// evict removes expired responses or, if there are none, any one response.
+func (c *cache[A]) evict(now time.Time) {
 	maps.DeleteFunc(c.responses, func(_ [sha256.Size]byte, r cacheEntry[A]) bool { return !now.Before(r.until) })
 	for question := range c.responses {
 		if len(c.responses) < maxCacheEntries {

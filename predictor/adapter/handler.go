@@ -13,17 +13,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A handler serves requests. It limits their number, asks the guard whether a
+// A handler serves requests. It limits their number, asks the authoriser whether a
 // request is allowed, and returns a document or a metric.
 type handler struct {
-	guard     *guard // nil: every client may read the metrics
-	documents map[string][]byte
-	metrics   metrics
-	slots     chan struct{} // one for each running request
+	authoriser *authoriser // nil: every client may read the metrics
+	documents  map[string][]byte
+	metrics    metrics
+	slots      chan struct{} // one for each running request
 }
 
-func newHandler(g *guard, m metrics) *handler {
-	return &handler{guard: g, documents: documents(), metrics: m, slots: make(chan struct{}, maxRequests)}
+func newHandler(auth *authoriser, m metrics) *handler {
+	return &handler{authoriser: auth, documents: documents(), metrics: m, slots: make(chan struct{}, maxRequests)}
 }
 
 // ServeHTTP serves one request. The path is parsed only once, so that the permission
@@ -68,8 +68,8 @@ func (h *handler) respond(r *http.Request) ([]byte, error) {
 	}
 
 	namespace, metric, isMetric := parseMetricPath(r.URL.Path)
-	if h.guard != nil {
-		if err := h.guard.admit(r, namespace, metric); err != nil {
+	if h.authoriser != nil {
+		if err := h.authoriser.admit(r, namespace, metric); err != nil {
 			return nil, err
 		}
 	}

@@ -28,10 +28,10 @@ type user = authentication.UserInfo
 
 // identify returns the user who sent a request, by a certificate or a token. Without
 // either, the user is anonymous. An invalid certificate or token is refused.
-func (g *guard) identify(r *http.Request) (user, error) {
+func (a *authoriser) identify(r *http.Request) (user, error) {
 	var credentialErr error
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		u, err := g.trust.Load().identify(r.TLS.PeerCertificates, r.Header)
+		u, err := a.trust.Load().identify(r.TLS.PeerCertificates, r.Header)
 		if err == nil {
 			return withAuthenticated(u), nil
 		}
@@ -39,9 +39,9 @@ func (g *guard) identify(r *http.Request) (user, error) {
 	}
 
 	if token := bearer(r.Header); token != "" {
-		status, err := g.reviewToken(r, token)
+		status, err := a.reviewToken(r, token)
 		if err != nil {
-			return user{}, g.unavailable(err)
+			return user{}, a.unavailable(err)
 		}
 		if status.Authenticated && status.User.Username != "" {
 			return withAuthenticated(status.User), nil
@@ -50,8 +50,8 @@ func (g *guard) identify(r *http.Request) (user, error) {
 	}
 
 	if credentialErr != nil {
-		g.badCredentialLog.Do(func() {
-			g.log.Warn("refused a request for external metrics: its certificate or token is not valid", "address", r.RemoteAddr, "error", credentialErr)
+		a.badCredentialLog.Do(func() {
+			a.log.Warn("refused a request for external metrics: its certificate or token is not valid", "address", r.RemoteAddr, "error", credentialErr)
 		})
 		return user{}, refusal(http.StatusUnauthorized, metav1.StatusReasonUnauthorized, "this cluster does not accept the certificate or token")
 	}
@@ -67,15 +67,15 @@ func withAuthenticated(u user) user {
 }
 
 // reviewToken queries the cluster for the user of a token.
-func (g *guard) reviewToken(r *http.Request, token string) (authentication.TokenReviewStatus, error) {
-	if status, ok := g.tokenCache.get([]byte(token), time.Now()); ok {
+func (a *authoriser) reviewToken(r *http.Request, token string) (authentication.TokenReviewStatus, error) {
+	if status, ok := a.tokenCache.get([]byte(token), time.Now()); ok {
 		return status, nil
 	}
 	question := &authentication.TokenReview{Spec: authentication.TokenReviewSpec{Token: token}}
-	if err := review(r.Context(), g.api.tokenReviews, "tokenreviews", question); err != nil {
+	if err := review(r.Context(), a.api.tokenReviews, "tokenreviews", question); err != nil {
 		return authentication.TokenReviewStatus{}, err
 	}
-	g.tokenCache.put([]byte(token), question.Status, time.Now())
+	a.tokenCache.put([]byte(token), question.Status, time.Now())
 	return question.Status, nil
 }
 

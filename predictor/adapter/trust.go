@@ -69,22 +69,22 @@ func readTrust(data map[string]string) (*trust, error) {
 }
 
 // readMap reads the map, and returns the version from which changes must be watched.
-func (g *guard) readMap(ctx context.Context) (version string, err error) {
+func (a *authoriser) readMap(ctx context.Context) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	var list core.ConfigMapList
-	switch err := g.api.configMaps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(selectMap(""), metav1.ParameterCodec).Do(ctx).Into(&list); {
+	switch err := a.api.configMaps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(selectMap(""), metav1.ParameterCodec).Do(ctx).Into(&list); {
 	case apierrors.IsForbidden(err):
 		return "", fmt.Errorf("bind this service account to the Role extension-apiserver-authentication-reader in %s: %w", trustNamespace, err)
 	case err != nil:
 		return "", fmt.Errorf("ConfigMap %s: %w", trustName, err)
 	case len(list.Items) == 0:
-		g.trust.Store(&trust{})
-		g.log.Warn("the cluster publishes no trusted authorities, so only tokens are accepted", "configmap", trustName)
+		a.trust.Store(&trust{})
+		a.log.Warn("the cluster publishes no trusted authorities, so only tokens are accepted", "configmap", trustName)
 		return list.ResourceVersion, nil
 	}
-	return list.ResourceVersion, g.setTrust(&list.Items[0])
+	return list.ResourceVersion, a.setTrust(&list.Items[0])
 }
 
 // selectMap selects the one ConfigMap.
@@ -93,25 +93,25 @@ func selectMap(version string) *metav1.ListOptions {
 }
 
 // setTrust uses the content of a map. If it is invalid, the old content stays in use.
-func (g *guard) setTrust(m *core.ConfigMap) error {
+func (a *authoriser) setTrust(m *core.ConfigMap) error {
 	t, err := readTrust(m.Data)
 	if err != nil {
 		return fmt.Errorf("ConfigMap %s: %w", trustName, err)
 	}
-	g.trust.Store(t)
+	a.trust.Store(t)
 	return nil
 }
 
 // follow keeps the trusted CAs up to date until ctx ends.
-func (g *guard) follow(ctx context.Context) {
+func (a *authoriser) follow(ctx context.Context) {
 	for {
-		err := g.watch(ctx)
+		err := a.watch(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			g.outageLog.Do(func() {
-				g.log.Error("could not read the cluster's trusted authorities; still using the previous ones", "error", err)
+			a.outageLog.Do(func() {
+				a.log.Error("could not read the cluster's trusted authorities; still using the previous ones", "error", err)
 			})
 		}
 
@@ -124,17 +124,17 @@ func (g *guard) follow(ctx context.Context) {
 }
 
 // watch reads the map and its changes, until the API server ends the watch.
-func (g *guard) watch(ctx context.Context) error {
+func (a *authoriser) watch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, watchFor)
 	defer cancel()
-	version, err := g.readMap(ctx)
+	version, err := a.readMap(ctx)
 	if err != nil {
 		return err
 	}
 
 	options := selectMap(version)
 	options.Watch = true
-	changes, err := g.api.configMaps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(options, metav1.ParameterCodec).Watch(ctx)
+	changes, err := a.api.configMaps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(options, metav1.ParameterCodec).Watch(ctx)
 	if err != nil {
 		return fmt.Errorf("watch ConfigMap %s: %w", trustName, err)
 	}
@@ -148,7 +148,7 @@ func (g *guard) watch(ctx context.Context) error {
 		if change.Type == watch.Deleted {
 			m = &core.ConfigMap{}
 		}
-		if err := g.setTrust(m); err != nil {
+		if err := a.setTrust(m); err != nil {
 			return err
 		}
 	}

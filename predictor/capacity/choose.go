@@ -42,8 +42,8 @@ type decider struct {
 	ceiling *habit.Ceiling
 	minPods int // pods that the announced load needs
 
-	manner      manner               // how pods are chosen at present: from the forecasts, or reactively
-	simulations [manners]*simulation // one for each manner, to compare their costs
+	strategy    strategy                // how pods are chosen at present: from the forecasts, or reactively
+	simulations [strategies]*simulation // one for each strategy, to compare their costs
 }
 
 func newDecider(cfg Config) *decider {
@@ -74,14 +74,14 @@ func (c *decider) decide(set *PolicySet, t Tick) Decision {
 	need := c.need(set)
 	d := Decision{Peak: t.Load, Fresh: set.fresh}
 	if d.Fresh {
-		c.compareManners(set, t.Load)
+		c.compareStrategies(set, t.Load)
 		d.Peak = set.peak
-		if simulated := c.simulations[c.manner]; simulated.previousReplicas == t.Replicas {
+		if simulated := c.simulations[c.strategy]; simulated.previousReplicas == t.Replicas {
 			// This simulation has just decided for the same fleet.
 			d.Replicas = simulated.replicas
 			c.allowance = simulated.allowance
 		} else {
-			d.Replicas = c.choose(set, c.manner, t.Replicas, need, &c.allowance)
+			d.Replicas = c.choose(set, c.strategy, t.Replicas, need, &c.allowance)
 		}
 	} else {
 		d.Replicas = c.shrink(t.Replicas, need, &c.allowance)
@@ -110,9 +110,9 @@ func (c *decider) keepPods(replicas int) Decision {
 	return c.last
 }
 
-// compareManners lets each manner decide for a simulated fleet of its own, and changes to the one
+// compareStrategies lets each strategy decide for a simulated fleet of its own, and changes to the one
 // whose pods and shortages have cost less.
-func (c *decider) compareManners(set *PolicySet, load float64) {
+func (c *decider) compareStrategies(set *PolicySet, load float64) {
 	need := c.need(set)
 	keep := 1 - c.cfg.Tick.Seconds()/comparisonPeriod.Seconds()
 	for i, fleet := range c.simulations {
@@ -121,17 +121,17 @@ func (c *decider) compareManners(set *PolicySet, load float64) {
 			continue
 		}
 		fleet.evaluate(load/c.perPod, c.price, keep)
-		fleet.scale(c.choose(set, manner(i), fleet.replicas, need, &fleet.allowance))
+		fleet.scale(c.choose(set, strategy(i), fleet.replicas, need, &fleet.allowance))
 	}
 
-	// Switching to the reactive manner requires a clear saving. Once it is in use, any saving is enough.
+	// Switching to the reactive strategy requires a clear saving. Once it is in use, any saving is enough.
 	limit := c.simulations[forecasting].cost()
-	if c.manner == forecasting {
+	if c.strategy == forecasting {
 		limit *= 1 - savingToSwitch
 	}
-	c.manner = forecasting
+	c.strategy = forecasting
 	if c.simulations[reactive].cost() < limit {
-		c.manner = reactive
+		c.strategy = reactive
 	}
 }
 
@@ -176,7 +176,7 @@ func (c *decider) adjustPrice(t Tick) {
 	}
 	c.hadShortage = false
 	c.ticks = 0
-	// Raises and cuts cancel out when the share of minutes with a shortage equals MaxShortage.
+	// Increases and decreases cancel out when the share of minutes with a shortage equals MaxShortage.
 	c.price *= math.Pow(10, priceRate*(short-c.cfg.MaxShortage))
 	c.price = max(min(c.price, maxPricePerPod*c.usualPods, maxPrice), minPrice)
 }

@@ -134,7 +134,7 @@ func (b *PolicySet) Fit(history []float64) {
 		b.updateTails()
 		if b.fresh {
 			for _, c := range b.deciders {
-				c.compareManners(b, load)
+				c.compareStrategies(b, load)
 			}
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A simulation is an imaginary fleet that always chooses its pods in one manner (forecasting or reactive).
+// A simulation is an imaginary fleet that always chooses its pods by one strategy (forecasting or reactive).
 // It adds up what that would have cost in the recent past.
 type simulation struct {
 	wanted           []int // ring: the replicas of each tick, from one start-up time ago until now

@@ -26,7 +26,7 @@ func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod fl
 	}
 	f, err := forecast.New(forecast.Config{
 		Horizon: lead, Quantiles: []float64{forecastQuantile}, Seasons: t.Seasons,
-		Guest: emdExpert, Alone: method == predictor.EMDARIMA,
+		External: emdExpert, Alone: method == predictor.EMDARIMA,
 	})
 	if err != nil {
 		return policyResult{}, err

@@ -84,7 +84,7 @@ func (o *simulateOptions) Validate() error {
 	return errors.Join(err, o.Source.Validate(), plot.CheckName(o.Plot), checkForecastMethods(o.Told))
 }
 
-// maxPeakPods leaves the autoscalers room for loads far above the usual peak.
+// maxPeakPods leaves the autoscalers spare capacity for loads far above the usual peak.
 const maxPeakPods = sim.MaxPods / 100
 
 func defaultSimulate() simulateOptions {

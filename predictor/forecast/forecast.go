@@ -39,10 +39,10 @@ type Config struct {
 	Seasons   []int     // none, the day, or day and week, in steps: ascending, at least 2. A season is used once the history is long enough.
 	Inputs    int       // known inputs per step
 
-	// Guest is an additional expert from another package; it may be nil. If Alone is
-	// set, only the guest makes the forecast, as soon as it can.
-	Guest Expert
-	Alone bool
+	// External is an additional expert from another package; it may be nil. If Alone is
+	// set, only the external model makes the forecast, as soon as it can.
+	External Expert
+	Alone    bool
 }
 
 // A Forecast is a forecast of the next Horizon steps.
@@ -60,7 +60,7 @@ type Forecast struct {
 type Weight struct {
 	Expert string
 	Share  []float64
-	Error  []float64 // only for a guest: the mean absolute error of its own forecasts, over about 200 samples; NaN: there is none yet
+	Error  []float64 // only for an external model: the mean absolute error of its own forecasts, over about 200 samples; NaN: there is none yet
 }
 
 // Stats has counts since the start.
@@ -78,11 +78,11 @@ type Forecaster struct {
 	experts     []expert
 	regressions []*regression
 	mix         *mixer
-	guest       *guest // nil: no guest
+	external    *externalModel // nil: none
 	spread      *errorScale
 	track       *tracker
 	peaks       *maxima
-	guard       changeDetector
+	detector    changeDetector
 	outliers    series.Outliers
 
 	// Recent forecasts wait in a ring until the samples that they predict arrive. The origin of a
@@ -100,7 +100,7 @@ type Forecaster struct {
 	gap     int  // number of missing samples since the last valid one
 	fitting bool // Fit is still far from the end of the history
 
-	// past is the callback for mixer.learn. It returns what each expert and their mixture (without the guest)
+	// past is the callback for mixer.learn. It returns what each expert and their mixture (without the external model)
 	// forecast for the next sample h+1 steps before it, and whether there was such a forecast.
 	past func(h int) ([]float64, float64, bool)
 }
@@ -129,8 +129,8 @@ func New(cfg Config) (*Forecaster, error) {
 	if cfg.Inputs < 0 || cfg.Inputs > MaxInputs {
 		return nil, fmt.Errorf("%w: %d inputs, not 0 to %d", ErrConfig, cfg.Inputs, MaxInputs)
 	}
-	if cfg.Alone && cfg.Guest == nil {
-		return nil, fmt.Errorf("%w: alone, but there is no guest", ErrConfig)
+	if cfg.Alone && cfg.External == nil {
+		return nil, fmt.Errorf("%w: alone, but there is no external model", ErrConfig)
 	}
 
 	cfg.Quantiles = slices.Clone(cfg.Quantiles)
@@ -139,8 +139,8 @@ func New(cfg Config) (*Forecaster, error) {
 	f.build()
 	h := cfg.Horizon
 	f.mix = newMixer(len(f.experts), h)
-	if cfg.Guest != nil {
-		f.guest = newGuest(cfg.Guest, cfg.Alone, h)
+	if cfg.External != nil {
+		f.external = newExternalModel(cfg.External, cfg.Alone, h)
 	}
 
 	season, step := 1, time.Minute
@@ -170,8 +170,8 @@ func New(cfg Config) (*Forecaster, error) {
 		}
 		at := (o%f.ringSize)*f.cfg.Horizon + h
 		mixed := f.center[at]
-		if f.guest != nil {
-			mixed = f.guest.others[at]
+		if f.external != nil {
+			mixed = f.external.others[at]
 		}
 		return f.expertForecasts[at*len(f.experts):][:len(f.experts)], mixed, true
 	}
@@ -183,9 +183,9 @@ const (
 	// same way as Update. From older samples only the coefficients of the experts are
 	// learnt, not their accuracy.
 	fullTail = 2500
-	// guestTail is for how many of these samples the guest makes a forecast, which
+	// externalTail is for how many of these samples the external model makes a forecast, which
 	// may take milliseconds.
-	guestTail = 400
+	externalTail = 400
 )
 
 // Fit adds a history. The result is nearly the same as that of Update for each sample
@@ -194,7 +194,7 @@ const (
 func (f *Forecaster) Fit(y, known []float64) {
 	k := f.cfg.Inputs
 	for i, v := range y {
-		f.fitting = len(y)-i > guestTail
+		f.fitting = len(y)-i > externalTail
 		var rows []float64
 		if from := i * k; k > 0 && from < len(known) {
 			rows = known[from:]
@@ -236,8 +236,8 @@ func (f *Forecaster) addSample(y float64, known []float64, expertsOnly bool) {
 	for _, v := range f.views {
 		v.push(y)
 	}
-	if f.guest != nil {
-		f.guest.expert.Observe(y)
+	if f.external != nil {
+		f.external.expert.Observe(y)
 	}
 	f.n++
 	if valid {
@@ -249,8 +249,8 @@ func (f *Forecaster) addSample(y float64, known []float64, expertsOnly bool) {
 			r.storeFeatures()
 		}
 		f.hasForecast[(f.n-1)%f.ringSize] = false
-		if f.guest != nil {
-			f.guest.skip(f.n - 1)
+		if f.external != nil {
+			f.external.skip(f.n - 1)
 		}
 		f.peaks.skip(f.n - 1)
 		return

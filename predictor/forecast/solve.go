@@ -7,7 +7,7 @@ import (
 )
 
 // ridgeSolve solves (A + ridge diag(A) + tiny) w = b by Cholesky factorisation, without allocating. A is a Gram matrix,
-// given as its packed lower triangle (row by row). scratch has room for the whole of it. If the matrix is singular, w
+// given as its packed lower triangle (row by row). scratch has space for the whole of it. If the matrix is singular, w
 // stays as it is and the result is false.
 func ridgeSolve(a, b []float64, ridge, tiny float64, scratch, w []float64) bool {
 	n := len(b)

@@ -10,8 +10,8 @@ func (f *Forecaster) learn(y float64) {
 	t := f.n
 	f.mix.learn(y, f.past)
 	regimeChanged := false
-	if f.guest != nil {
-		f.guest.learn(t, y)
+	if f.external != nil {
+		f.external.learn(t, y)
 	}
 
 	for h := range f.cfg.Horizon {
@@ -24,7 +24,7 @@ func (f *Forecaster) learn(y float64) {
 		if expectedError := f.spread.expected[at]; expectedError > 0 {
 			f.track.learn(h, e/expectedError)
 			if h == 0 {
-				regimeChanged = f.guard.learn(e / expectedError)
+				regimeChanged = f.detector.learn(e / expectedError)
 			}
 		}
 		f.spread.learn(t, origin, h, math.Abs(e))
@@ -51,11 +51,11 @@ func (f *Forecaster) learnExperts(oldSample bool) {
 	t := f.n
 	for i, r := range f.regressions {
 		r.learn()
-		hasTurn := i == t%n || i == (t+n/2)%n || t < warmUpSteps
+		isDue := i == t%n || i == (t+n/2)%n || t < warmUpSteps
 		if oldSample && t >= warmUpSteps {
-			hasTurn = t%(2*n) == 2*i
+			isDue = t%(2*n) == 2*i
 		}
-		r.refit(hasTurn)
+		r.refit(isDue)
 	}
 }
 
@@ -127,8 +127,8 @@ func (f *Forecaster) predict() {
 		center[h], f.disagreement[h] = c, apart
 	}
 
-	if f.guest != nil {
-		f.guest.join(t, center, !f.fitting)
+	if f.external != nil {
+		f.external.join(t, center, !f.fitting)
 	}
 
 	// Each quantile is the center plus a tracked multiple of the expected error.
@@ -185,7 +185,7 @@ func rows(n, m int) [][]float64 {
 	return r
 }
 
-// Weights returns the experts' shares of the forecast; a guest is the last one.
+// Weights returns the experts' shares of the forecast; an external model is the last one.
 // Experts that cannot make forecasts yet have no share.
 func (f *Forecaster) Weights() []Weight {
 	w := make([]Weight, len(f.experts))
@@ -193,19 +193,19 @@ func (f *Forecaster) Weights() []Weight {
 		w[i].Expert = e.name
 		for b := range f.mix.blocks {
 			share := f.mix.weights[b*len(w)+i]
-			if f.guest != nil {
-				share *= 1 - f.guest.share[b]
+			if f.external != nil {
+				share *= 1 - f.external.share[b]
 			}
 			w[i].Share = append(w[i].Share, share)
 		}
 	}
-	if g := f.guest; g != nil {
-		w = append(w, Weight{Expert: g.expert.Name(), Share: slices.Clone(g.share), Error: slices.Clone(g.ownError)})
+	if model := f.external; model != nil {
+		w = append(w, Weight{Expert: model.expert.Name(), Share: slices.Clone(model.share), Error: slices.Clone(model.ownError)})
 	}
 	return w
 }
 
 // Stats returns the counts so far.
 func (f *Forecaster) Stats() Stats {
-	return Stats{Samples: f.n, Missing: f.missing, Changes: f.guard.changes}
+	return Stats{Samples: f.n, Missing: f.missing, Changes: f.detector.changes}
 }

@@ -36,7 +36,7 @@ var profileRates = [2][2]float64{{0.1, 0.3}, {0.1, 0.45}}
 func (p *profile) at(t int) float64 { return p.averages[t%len(p.averages)] }
 
 func newView(s scale, seasons []int, horizon int) *view {
-	// The ring must reach back by a day and a week together, with some room for the samples around that time.
+	// The ring must reach back by a day and a week together, with some space for the samples around that time.
 	keep := 64
 	for _, m := range seasons {
 		keep += m

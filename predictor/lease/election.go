@@ -38,7 +38,7 @@ func (e *Elector) Run(ctx context.Context) error {
 	tick := time.NewTicker(e.cfg.Duration / 8)
 	defer tick.Stop()
 	for {
-		e.turn(ctx)
+		e.attempt(ctx)
 		select {
 		case <-ctx.Done():
 			e.release(context.WithoutCancel(ctx))
@@ -48,10 +48,10 @@ func (e *Elector) Run(ctx context.Context) error {
 	}
 }
 
-// turn renews the Lease, or tries to acquire it.
-func (e *Elector) turn(ctx context.Context) {
+// attempt renews the Lease, or tries to acquire it.
+func (e *Elector) attempt(ctx context.Context) {
 	now := time.Now()
-	// Leadership can expire between turns or during the requests, so it is checked both before and after them.
+	// Leadership can expire between attempts or during the requests, so it is checked both before and after them.
 	e.setLeads(now.Before(e.leadsUntil()))
 
 	until := now.Add(e.cfg.Duration / 3)
@@ -64,12 +64,12 @@ func (e *Elector) turn(ctx context.Context) {
 	e.setLeads(time.Now().Before(e.leadsUntil()))
 
 	if err == nil || ctx.Err() != nil {
-		e.failedTurns = 0
+		e.failedAttempts = 0
 		return
 	}
-	e.failedTurns++
-	if e.failedTurns&(e.failedTurns-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		e.log.Warn("could not read or write the Lease", "lease", e.cfg.Name, "turns", e.failedTurns, "error", err)
+	e.failedAttempts++
+	if e.failedAttempts&(e.failedAttempts-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+		e.log.Warn("could not read or write the Lease", "lease", e.cfg.Name, "attempts", e.failedAttempts, "error", err)
 	}
 }
 
@@ -105,7 +105,7 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 
 	switch err := e.write(ctx, lease); {
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
-		return nil // another predictor was faster; the next turn reads the new holder
+		return nil // another predictor was faster; the next attempt reads the new holder
 	case err != nil:
 		return err
 	}

@@ -51,9 +51,9 @@ type Elector struct {
 	annotate   func(identity string) string // returns its value
 
 	// Owned by Run.
-	renewed     time.Time // when it started its last successful write to the Lease; zero if another predictor holds the Lease
-	observed    observedRenewal
-	failedTurns int // failed turns in a row
+	renewed        time.Time // when it started its last successful write to the Lease; zero if another predictor holds the Lease
+	observed       observedRenewal
+	failedAttempts int // failed attempts in a row
 }
 
 // Open prepares an election without sending a request.

@@ -16,9 +16,9 @@ const (
 	// loadAnnotation has the leader's name and load. A leader of an older version does not update the
 	// annotation, so the load is used only if the name is that of the current holder.
 	loadAnnotation = "barrage.im/load"
-	// hold is how long a shared load applies. It is longer than the 15 s between an HPA's decisions, so the HPA
+	// minRetention is how long a shared load applies. It is longer than the 15 s between an HPA's decisions, so the HPA
 	// sees a load at least once after edges were added for it.
-	hold = 20 * time.Second
+	minRetention = 20 * time.Second
 	// settleAfter is the number of renewals after which every follower has read the Lease.
 	settleAfter = 3
 )
@@ -26,8 +26,8 @@ const (
 // A SharedLoad passes the leader's load to the followers, so that an autoscaler gets at least that load from every
 // predictor. It is safe for concurrent use.
 type SharedLoad struct {
-	ownLoad func() float64
-	hold    time.Duration
+	ownLoad   func() float64
+	retention time.Duration
 
 	mu     sync.Mutex
 	recent []renewal // the oldest first
@@ -40,7 +40,7 @@ type renewal struct {
 
 // Share writes the result of own to the Lease while this predictor leads. Call it before Run.
 func (e *Elector) Share(own func() float64) *SharedLoad {
-	e.shared = &SharedLoad{ownLoad: own, hold: max(hold, e.cfg.Duration)}
+	e.shared = &SharedLoad{ownLoad: own, retention: max(minRetention, e.cfg.Duration)}
 	return e.shared
 }
 
@@ -67,7 +67,7 @@ func (s *SharedLoad) loads() (loads []float64) {
 	return loads
 }
 
-func (s *SharedLoad) expired(r renewal) bool { return time.Since(r.at) >= s.hold }
+func (s *SharedLoad) expired(r renewal) bool { return time.Since(r.at) >= s.retention }
 
 // annotate adds the load to a Lease that is about to be written. If s is nil, which means that this predictor
 // shares no load, it only removes the old annotation.

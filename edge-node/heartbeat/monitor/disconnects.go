@@ -124,18 +124,18 @@ func (m *Monitor) lastFailure(hello *wire.HeartbeatHello, who Client, class idle
 	recordAge := now.Sub(record.at)
 	visible := !hello.GetBackground()
 	endedHere := found && record.session == m.hash(who.Resumes)
-	cutWhileIdle := record.broke() && record.silence >= m.rules[0].MinDisconnectSilence() && who.Resumes != ""
+	droppedWhileIdle := record.broke() && record.silence >= m.rules[0].MinDisconnectSilence() && who.Resumes != ""
 
 	// A new address usually means a new network. But a client that returns right after its idle connection was
-	// cut has only come through another proxy: a phone that leaves a network cannot close its socket there.
-	returnedAtOnce := cutWhileIdle && recordAge <= noticeTime
+	// dropped has only come through another proxy: a phone that leaves a network cannot close its socket there.
+	returnedAtOnce := droppedWhileIdle && recordAge <= noticeTime
 	changedNetwork := record.network != m.networkOf(class) && !returnedAtOnce
 
 	// The record may describe an older connection. A load balancer may have sent the client to other edges
-	// since, where each connection was cut after the same silence. That takes about one silence for each edge.
+	// since, where each connection was dropped after the same silence. That takes about one silence for each edge.
 	sameVisibility := record.hidden == hello.GetBackground()
 	ageFitsDetour := recordAge >= record.silence*9/10 && recordAge <= record.silence*maxDetours
-	cutElsewhereToo := cutWhileIdle && sameVisibility && ageFitsDetour
+	droppedElsewhereToo := droppedWhileIdle && sameVisibility && ageFitsDetour
 
 	remembersOldNetwork := (reported && !failure.OtherNetwork) || hello.GetMemory().GetState() == record.state
 	if endedHere && changedNetwork && remembersOldNetwork {
@@ -147,7 +147,7 @@ func (m *Monitor) lastFailure(hello *wire.HeartbeatHello, who Client, class idle
 		failure.OtherNetwork = failure.OtherNetwork || changedNetwork
 		return m.correct(failure, record, visible, recordAge), true
 	case reported:
-		failure.Unseen = !cutElsewhereToo || !sameSilence(failure.Silence, record.silence)
+		failure.Unseen = !droppedElsewhereToo || !sameSilence(failure.Silence, record.silence)
 		// An application that is visible now may have just been woken, so its report is doubtful. It must have been
 		// suspended if it reports a longer silence than the heartbeats of a visible application allow.
 		failure.Doubtful = failure.Unseen && visible
@@ -156,9 +156,9 @@ func (m *Monitor) lastFailure(hello *wire.HeartbeatHello, who Client, class idle
 	case hello.GetMemory() == nil: // a page that was reloaded resumes too, but has no memory
 		return failure, false
 	case endedHere:
-		return heartbeat.Failure{Silence: record.silence, Reconnect: recordAge}, cutWhileIdle
+		return heartbeat.Failure{Silence: record.silence, Reconnect: recordAge}, droppedWhileIdle
 	}
-	return heartbeat.Failure{Silence: record.silence}, cutElsewhereToo
+	return heartbeat.Failure{Silence: record.silence}, droppedElsewhereToo
 }
 
 // correct checks a client's report against what this edge saw of the same connection. visible says that the application

@@ -53,7 +53,7 @@ func TestEdgeDetectsDisconnects(t *testing.T) {
 				}
 				dead := z.policy.GetMemory().GetDeadMs()
 				if n := s.Heartbeats.Losses("cut"); n != test.disconnects || n > 0 && z.interval >= limit || n == 0 && dead != 0 {
-					t.Errorf("%d cuts, want %d; the policy is %v", n, test.disconnects, z.policy)
+					t.Errorf("%d disconnects, want %d; the policy is %v", n, test.disconnects, z.policy)
 				}
 				z.h.OnClose(nil)
 			})
@@ -75,7 +75,7 @@ func TestEdgeDetectsProbeDisconnect(t *testing.T) {
 			z.look(t)
 		}
 		if z.policy.GetTrialMs() != 0 || z.interval < limit*85/100 || z.interval >= limit {
-			t.Errorf("after two cuts the policy is %v", z.policy)
+			t.Errorf("after two disconnects the policy is %v", z.policy)
 		}
 		z.h.OnClose(nil)
 	})

@@ -49,7 +49,7 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			}
 		default:
 			changeSeen = true
-			remaining = remains(p)
+			remaining = remainingWork(p)
 			if _, pending := service.Splits(st.GetState(), ch.shard); pending && remaining == "" {
 				remaining = fmt.Sprintf("shard %d is about to be split", ch.shard)
 			}
@@ -57,7 +57,7 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			switch {
 			case remaining == "" || noWait:
 				return printPlacement(c, p)
-			case p.Paused && remaining != p.Waiting: // the pause holds up steps; p.Waiting is only about leaders
+			case p.Paused && remaining != p.Waiting: // the pause blocks steps; p.Waiting is only about leaders
 				return ch.unfinished("not complete", remaining, "All placements are paused until you run barrage placement resume")
 			case p.Blocked:
 				return ch.unfinished("blocked", remaining, "It continues by itself when the cause is gone")
@@ -93,8 +93,10 @@ func (ch change) unfinished(why, remaining, advice string) error {
 	return errors.New(text)
 }
 
-// remains says what a placement waits for; empty: nothing.
-func remains(p *service.Placement) string { return cmp.Or(strings.Join(p.Steps, "; "), p.Waiting) }
+// remainingWork says what a placement waits for; empty: nothing.
+func remainingWork(p *service.Placement) string {
+	return cmp.Or(strings.Join(p.Steps, "; "), p.Waiting)
+}
 
 // undo returns the command that restores what a change replaces. Shards that were split stay.
 func undo(old *rpc.Placement, request *rpc.ChangePlacement) string {

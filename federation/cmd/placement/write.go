@@ -92,7 +92,7 @@ func stored(p *service.Placement) string {
 }
 
 func state(p *service.Placement) string {
-	switch left := remains(p); {
+	switch left := remainingWork(p); {
 	case p.Paused:
 		return cmp.Or(left, "in place; changes are paused") // the steps say that they are paused
 	case p.Blocked:

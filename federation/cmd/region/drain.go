@@ -92,7 +92,7 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 			remaining := "this core node has not received the change yet"
 			switch {
 			case view.State == rpc.RegionDraining:
-				remaining = remains(view)
+				remaining = remainingWork(view)
 			case view.State == rpc.RegionDrained: // a federation process has already marked it as drained
 				return view, nil
 			case view.State != rpc.RegionActive || time.Since(began) > rpc.MaxReplicationLag:
@@ -107,7 +107,7 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 			// Only leaders remain if a view with nothing but the leaders has the same description. Bound lists those
 			// that have no voter in another active region.
 			placementObstacle := slices.IndexFunc(view.Obstacles, func(o regions.Obstacle) bool { return o.Placement != "" })
-			onlyLeadersRemain := remaining == remains(regionView{Leads: view.Leads, Bound: view.Bound})
+			onlyLeadersRemain := remaining == remainingWork(regionView{Leads: view.Leads, Bound: view.Bound})
 			noLeaderCanMove := len(view.Leads) == len(view.Bound)
 			if placementObstacle >= 0 && onlyLeadersRemain && noLeaderCanMove {
 				return view, fmt.Errorf("the clients have left %s, but it cannot become empty: %s. It is still being drained; to cancel the drain, run barrage region return %[1]s",
@@ -135,15 +135,15 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 				return view, err
 			}
 			return view, fmt.Errorf("not empty after %v: %s. It is still being drained; keep waiting with barrage region drain %s, or cancel the drain with barrage region return %s",
-				human.Duration(o.Timeout), remains(view), view.Region, view.Region)
+				human.Duration(o.Timeout), remainingWork(view), view.Region, view.Region)
 		}
 	}
 }
 
-// remains describes what is left in a region; empty: nothing. An edge counts until it
+// remainingWork describes what is left in a region; empty: nothing. An edge counts until it
 // reports that it redirects its clients. Before that, its number of sessions may be
 // out of date.
-func remains(view regionView) string {
+func remainingWork(view regionView) string {
 	if view.emptied {
 		return ""
 	}

@@ -334,7 +334,7 @@ func TestMissingRoomIsReportedWithNumbers(t *testing.T) {
 	f.stuck, f.state.Edges[2].Load = true, &rpc.EdgeLoad{Capacity: 8}
 	f.upgrade()
 	flags := operatortest.Serve(t, f)
-	const want = "4 clients to move, but the other regions have room for 1, which is 3 too few"
+	const want = "4 clients to move, but the other regions have spare capacity for 1, which is 3 too few"
 	for _, args := range []string{"list", "show eu", "drain eu --no-wait"} {
 		out, err := run(t, flags, strings.Fields(args)...)
 		if err != nil || !strings.Contains(out, want) {

@@ -34,7 +34,7 @@ type warden struct {
 func (w *warden) ModerateRoom(_ context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
 	w.requests = append(w.requests, m)
 	if w.refuse != protocol.OK {
-		return &rpc.ModerateResponse{Result: &rpc.Result{Code: uint32(w.refuse)}, Message: "history holds no message 9"}, nil
+		return &rpc.ModerateResponse{Result: &rpc.Result{Code: uint32(w.refuse)}, Message: "history contains no message 9"}, nil
 	}
 	return &rpc.ModerateResponse{Result: &rpc.Result{Seq: 77, TimeMs: noon.UnixMilli()}}, nil
 }

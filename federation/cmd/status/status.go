@@ -64,7 +64,7 @@ func formatService(regions []experience.RegionService) string {
 
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "REGION\tSERVICE\tUSERS\tGOT IN\tREFUSED\tSHED\tMESSAGES ACCEPTED\tACK P90\tCHAT AGE P90")
+	fmt.Fprintln(table, "REGION\tSERVICE\tUSERS\tNEW CONNECTIONS\tREFUSED\tSHED\tMESSAGES ACCEPTED\tACK P90\tCHAT AGE P90")
 	for _, region := range regions {
 		fmt.Fprintf(table, "%s\t%s\t", operator.Printable(region.Region), region.State)
 		if region.State == experience.Unknown && region.Users == 0 {

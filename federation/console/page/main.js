@@ -136,7 +136,7 @@ async function signInBeside() {
     };
   });
 }
-var HANDOVER = 2e3;
+var TAB_TIMEOUT = 2e3;
 async function returned() {
   const answer = new URLSearchParams(location.search);
   if (!answer.has("state")) return void 0;
@@ -147,7 +147,7 @@ async function returned() {
   channel.postMessage(answer.toString());
   const taken = await new Promise((resolve) => {
     channel.onmessage = ({ data: data2 }) => data2 === `taken ${answer.get("state")}` && resolve(true);
-    setTimeout(resolve, HANDOVER, false);
+    setTimeout(resolve, TAB_TIMEOUT, false);
   });
   if (!taken) throw new Error("This sign-in was not started in this tab, or has expired. Sign in again");
   window.close();
@@ -273,23 +273,23 @@ var Source = class {
   /** When data was current, by the wall clock, which also runs while the computer sleeps. */
   at = Date.now();
   failure = "";
-  turn = 0;
+  attempt = 0;
   timer = 0;
   listeners = [];
   /** Reads now. The answers to earlier requests are ignored. */
   async refresh() {
     clearTimeout(this.timer);
     if (this.life.aborted || document.hidden) return;
-    const turn = ++this.turn;
+    const attempt = ++this.attempt;
     const began = Date.now();
     try {
       const data2 = await this.load();
-      if (turn !== this.turn) return;
+      if (attempt !== this.attempt) return;
       this.data = data2;
       this.failure = this.outdated(data2) ?? "";
       if (!this.failure) this.at = Math.min(Date.now(), began + GRACE);
     } catch (error) {
-      if (turn !== this.turn) return;
+      if (attempt !== this.attempt) return;
       this.failure = explain(error);
     }
     if (this.life.aborted) return;
@@ -567,7 +567,7 @@ function plot({ history: history2, forecast, step_ms }, label) {
 function forecastGraph(p) {
   const last = p.forecast.at(-1);
   const headline = last ? `${number(last.median)} at ${timeOfDay(last.time_ms)} (${number(last.low)} to ${number(last.high)})` : "–";
-  const wanted = p.wanted_edges ? plural(p.wanted_edges, "edge") : `room for ${plural(p.wanted_load, "connection")}`;
+  const wanted = p.wanted_edges ? plural(p.wanted_edges, "edge") : `capacity for ${plural(p.wanted_load, "connection")}`;
   return el(
     "figure",
     { class: p.problem ? "forecast outdated" : "forecast", "data-key": p.cluster },
@@ -1432,7 +1432,7 @@ function sanction(room, action, user) {
 
 // room/messages.ts
 var NEWEST = 100;
-var HELD = 300;
+var MAX_PAUSED = 300;
 var NEAR_END = 24;
 function notice(m) {
   const emptied = m.cleared ? "cleared the room" : "deleted the room";
@@ -1490,8 +1490,8 @@ function messagesPanel(life, room) {
     const newest = () => get(path3, { limit: NEWEST }).catch(ifMissing({ first: 0, head: 0, messages: [] }));
     const latest = inUse() ? void 0 : await newest();
     from = inUse() ? from ?? drawn?.messages[0]?.seq : void 0;
-    const held = from && await get(path3, { from, limit: HELD }).catch(ifMissing(void 0));
-    if (held) return held;
+    const paused = from && await get(path3, { from, limit: MAX_PAUSED }).catch(ifMissing(void 0));
+    if (paused) return paused;
     from = void 0;
     return latest ?? newest();
   });
@@ -1736,7 +1736,7 @@ function spamRule(rule, label) {
   const span = secondsBox({ placeholder: "default" });
   const mute = secondsBox({ placeholder: "default" });
   const allow = input({ placeholder: "none" });
-  const details = el(
+  const details2 = el(
     "div",
     { class: "details" },
     field("Number allowed", limit),
@@ -1745,11 +1745,11 @@ function spamRule(rule, label) {
     rule === "links" && field("Allowed hosts", allow, "These replace the hosts that the policy allows.")
   );
   const adapt = () => {
-    details.hidden = action.value in INHERIT;
+    details2.hidden = action.value in INHERIT;
   };
   action.onchange = adapt;
   return {
-    view: el("div", { class: "rule", role: "group", "aria-label": `Rule ${rule}` }, field(label, action), details),
+    view: el("div", { class: "rule", role: "group", "aria-label": `Rule ${rule}` }, field(label, action), details2),
     read() {
       if (!action.value) return [];
       const verdict = rule === "hits" && action.value === "block" ? void 0 : action.value;
@@ -1929,7 +1929,7 @@ function settingsPanel(life, room) {
 }
 
 // room/page.ts
-function facts(r) {
+function details(r) {
   if (!r)
     return note("This room does not exist now: it is created when a user joins. Its settings, queue and sanctions are kept.");
   const leader = r.leader ? `led by ${r.leader}` : "no leader";
@@ -1951,7 +1951,7 @@ function roomPage(life, room) {
     button("Export", () => exportMessages(room)),
     button("Clear", () => clear(room))
   ];
-  const top = [el("h1", {}, room), panel("Room", source, facts, { tools })];
+  const top = [el("h1", {}, room), panel("Room", source, details, { tools })];
   if (!may("moderator")) return [top, empty("Messages, members and settings need the role moderator.")];
   return [
     top,

@@ -62,7 +62,7 @@ export async function signInBeside(): Promise<string> {
 }
 
 /** How long a second window waits for its tab to take the answer, in milliseconds. */
-const HANDOVER = 2000;
+const TAB_TIMEOUT = 2000;
 
 /** If the provider has sent the browser here, finishes the attempt and returns the token. */
 export async function returned(): Promise<string | undefined> {
@@ -76,7 +76,7 @@ export async function returned(): Promise<string | undefined> {
   channel.postMessage(answer.toString());
   const taken = await new Promise((resolve) => {
     channel.onmessage = ({ data }) => data === `taken ${answer.get("state")}` && resolve(true);
-    setTimeout(resolve, HANDOVER, false);
+    setTimeout(resolve, TAB_TIMEOUT, false);
   });
   if (!taken) throw new Error("This sign-in was not started in this tab, or has expired. Sign in again");
   window.close();

@@ -31,10 +31,10 @@ var descriptions = map[string]string{
 	"retract_own":    "authors may retract their own messages",
 	"raid":           "the rules that raid mode adds; empty: the built-in ones",
 
-	"track":          "whether the rooms hold comments on a recorded video: off, on, or public to read them without a token",
+	"track":          "whether the rooms contain comments on a recorded video: off, on, or public to read them without a token",
 	"keep":           "forever turns retention off, as it is in tracks; retention turns it on again",
-	"quota_messages": "how many messages a room that is kept forever may hold",
-	"quota_bytes":    "how many bytes it may hold",
+	"quota_messages": "how many messages a room that is kept forever may contain",
+	"quota_bytes":    "how many bytes it may contain",
 }
 
 func main() {

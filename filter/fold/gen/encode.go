@@ -110,7 +110,7 @@ func (b *builder) encodeKinds(w *writer) {
 
 	w.uint(len(kinds))
 	for i := range kinds {
-		// The low three bits hold the kind.
+		// The low three bits contain the kind.
 		w.uint(lengths[i]<<3 | kinds[i])
 	}
 }

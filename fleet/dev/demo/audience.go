@@ -16,7 +16,7 @@ const (
 	joinTimeout = 5 * time.Second
 )
 
-// An audience holds the sample viewers. Their SDK moves them in an outage. They do not move back:
+// An audience contains the sample viewers. Their SDK moves them in an outage. They do not move back:
 // they leave, and new ones connect to their home region.
 type audience struct {
 	cfg   Config

@@ -35,7 +35,7 @@ type Samples struct {
 }
 
 // OpenSamples reads the record in dir. At the first start, it chooses names that the cluster does not use.
-// A directory can hold several clusters, which differ in their first region.
+// A directory can contain several clusters, which differ in their first region.
 func OpenSamples(ctx context.Context, dir, firstRegion string, cluster operator.Options, state *rpc.ControlState) (Samples, error) {
 	samples := Samples{path: filepath.Join(dir, "samples-"+firstRegion+".json")}
 

@@ -74,7 +74,7 @@ var rules = func() map[string]rule {
 	}
 
 	// These keys exist both at the top level and in each cluster. The leading space adds the section "" to the list.
-	add(rule{effect: waves.effect + "; the rules of the other keys also hold for the resulting objects"}, " "+cluster, "patches objects")
+	add(rule{effect: waves.effect + "; the rules of the other keys also apply to the resulting objects"}, " "+cluster, "patches objects")
 
 	// Changes that are applied by waves, and that clients may notice.
 	add(rule{effect: waves.effect + "; tokens that no longer match are refused"}, "edge federation", "keys jwks jwks_allow issuer issuers audience")

@@ -43,9 +43,9 @@ func Voters(now, target Layout, l Live) (s quorum.State) {
 		set := "core-" + n.Cluster
 		oldTemplate := now[n.Cluster].template(set)
 		newTemplate := target[n.Cluster].template(set)
-		// When a hold ends, Kubernetes replaces outdated pods even if the template stays the same.
-		holdEnds := now[n.Cluster].held() && !target[n.Cluster].held()
-		changes := !reflect.DeepEqual(oldTemplate, newTemplate) || holdEnds
+		// When a pause of updates ends, Kubernetes replaces outdated pods even if the template stays the same.
+		pauseEnds := now[n.Cluster].updatesPaused() && !target[n.Cluster].updatesPaused()
+		changes := !reflect.DeepEqual(oldTemplate, newTemplate) || pauseEnds
 
 		seen := l.Clusters[n.Cluster].CorePods
 		pod, listed := seen.Pods[n.Name]
@@ -135,9 +135,9 @@ func (c CorePods) health(node, set string, replicas int) quorum.Health {
 	return quorum.Unknown
 }
 
-// held reports whether Kubernetes leaves core pods running when their template changes. A rollback
-// arranges that with render.HoldCore, so that it can choose which pods to replace.
-func (f *folder) held() bool {
+// updatesPaused reports whether Kubernetes leaves core pods running when their template changes. A rollback
+// arranges that with render.PauseCoreUpdates, so that it can choose which pods to replace.
+func (f *folder) updatesPaused() bool {
 	return f != nil && len(f.sets) > 0 && f.sets[0].Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 }
 

@@ -59,7 +59,7 @@ func (r *ClusterStatus) AsDescribed() bool {
 
 // Unsettled reports whether a cluster differs from its fleet file or is not ready.
 func (r *ClusterStatus) Unsettled() bool {
-	hasProblem := !r.Known || r.Held != "" || r.Conflict != "" || len(r.Unreachable) > 0
+	hasProblem := !r.Known || r.SyncBlocked != "" || r.Conflict != "" || len(r.Unreachable) > 0
 	allReady := len(r.Parts) > 0 && r.ReadyParts() == len(r.Parts)
 	return hasProblem || !allReady || !r.AsDescribed()
 }

@@ -55,7 +55,7 @@ func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[str
 	seen := map[string]rollout.Observation{}
 	for _, r := range obs.rows {
 		// A cluster that is blocked cannot show whether the version works there.
-		seen[r.Cluster] = rollout.Observation{Known: r.Known && r.Held == "", Why: cmp.Or(r.Why, r.Held), Parts: r.Parts, Gate: rollout.Gate(verdicts[r.Cluster])}
+		seen[r.Cluster] = rollout.Observation{Known: r.Known && r.SyncBlocked == "", Why: cmp.Or(r.Why, r.SyncBlocked), Parts: r.Parts, Gate: rollout.Gate(verdicts[r.Cluster])}
 	}
 	return seen
 }

@@ -26,9 +26,9 @@ func (fleetPods) Keep(old, newer map[string][]byte) (map[string][]byte, error) {
 	return render.KeepConfigs(old, newer)
 }
 
-// Hold returns edits of a restored core folder that keep Kubernetes from restarting its pods by itself.
-func (fleetPods) Hold(dir string, restored, now map[string][]byte) (map[string][]byte, error) {
-	return render.HoldCore(dir, restored, now)
+// PauseUpdates returns edits of a restored core folder that keep Kubernetes from restarting its pods by itself.
+func (fleetPods) PauseUpdates(dir string, restored, now map[string][]byte) (map[string][]byte, error) {
+	return render.PauseCoreUpdates(dir, restored, now)
 }
 
 // Delete deletes a voter's pod, unless it is ready or already stopping. v.Group is the name of its cluster.

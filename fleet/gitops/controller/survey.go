@@ -196,7 +196,7 @@ func (s *Survey) cluster(ctx context.Context, r *ClusterStatus) change.Cluster {
 	if i := slices.IndexFunc(r.Parts, func(p rollout.Part) bool { return p.Failed }); i >= 0 {
 		c.Unsettled = fmt.Sprintf("%s: %s has failed: %s", r.Cluster, r.Parts[i].Name, r.Parts[i].Message)
 	}
-	if why := cmp.Or(r.Why, r.Held); why != "" {
+	if why := cmp.Or(r.Why, r.SyncBlocked); why != "" {
 		c.Unsettled = r.Cluster + ": " + why
 	}
 

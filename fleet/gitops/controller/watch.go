@@ -130,7 +130,7 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 	return waits, cmp.Or(err, rejected, w.runner.LeftOut())
 }
 
-// isVerdict reports whether an error holds until the repository changes.
+// isVerdict reports whether an error persists until the repository changes.
 func isVerdict(err error) bool {
 	return errors.Is(err, rollout.ErrReverted) || errors.Is(err, rollout.ErrLevel)
 }

@@ -147,7 +147,7 @@ func (e *edge) symptoms(now time.Time) (symptoms []experience.Symptom) {
 		return e.last.Service.Symptoms
 	}
 
-	verdict := e.judge.Observe(experience.Sample{At: now, Counts: e.last.Counts, Users: int(e.last.Connections), Stalled: e.last.CutOff})
+	verdict := e.judge.Observe(experience.Sample{At: now, Counts: e.last.Counts, Users: int(e.last.Connections), Stalled: e.last.Disconnected})
 	for _, name := range verdict.GetSymptoms() {
 		symptoms = append(symptoms, experience.Symptom(name))
 	}

@@ -49,11 +49,11 @@ type Reading struct {
 
 // A Verdict is the result for one cluster. It converts to rollout.Gate.
 type Verdict struct {
-	Known   bool     // there are enough measurements
-	Broken  []string // the reasons to roll back
-	Figures string   // what was measured or is missing, for people
-	Hold    string   // why the rollout must not go on just now; a soak continues meanwhile
-	Before  string   // of an unchanged cluster: the baselines of all such clusters, on one line
+	Known     bool     // there are enough measurements
+	Broken    []string // the reasons to roll back
+	Figures   string   // what was measured or is missing, for people
+	BlockedBy string   // why the rollout must not go on just now; a soak continues meanwhile
+	Before    string   // of an unchanged cluster: the baselines of all such clusters, on one line
 
 	Unproven bool // Broken may have another cause than the change
 }
@@ -107,7 +107,7 @@ func (j *Judge) Observe(now time.Time, readings []Reading, canary CanaryFunc) ma
 
 		switch {
 		case reading.Phase == Unchanged:
-			verdicts[reading.Cluster] = Verdict{Hold: h.baselineMissing(), Before: before}
+			verdicts[reading.Cluster] = Verdict{BlockedBy: h.baselineMissing(), Before: before}
 		case t == nil && reading.Phase == Updating:
 			// While pods are being replaced, errors of clients say nothing about the change.
 		case t == nil:

@@ -195,7 +195,7 @@ func TestDrainedRegionPasses(t *testing.T) {
 	}
 }
 
-func TestHoldEnds(t *testing.T) {
+func TestBlockingEnds(t *testing.T) {
 	grow := func(w *world) {
 		w.eu.Replace(0)
 		w.eu.Users = 1300
@@ -275,8 +275,8 @@ func TestGoodChangePasses(t *testing.T) {
 		}},
 		"a core node stops": {within: oneSoak, want: passed, change: func(w *world) {
 			w.eu.Replace(0)
-			w.at(8*time.Minute, func() { w.eu.CutOff = true })
-			w.at(8*time.Minute+every, func() { w.eu.CutOff = false })
+			w.at(8*time.Minute, func() { w.eu.Disconnected = true })
+			w.at(8*time.Minute+every, func() { w.eu.Disconnected = false })
 		}},
 		"an older problem": {within: oneSoak, want: []string{"passed: ", "as before the wave, ", "symptom failing"}, before: func(w *world) {
 			w.eu.Failed = 5
@@ -421,14 +421,14 @@ func TestMissingMeasurements(t *testing.T) {
 			*w.eu = gatetest.Edges{Old: w.eu.Old}
 		}},
 		"the canary does not connect": {change: func(w *world) { w.eu.Canary = 0 }, within: never, want: []string{"waits: no canary runs"}},
-		"an idle edge is cut off": {
+		"an idle edge is disconnected from core": {
 			before: func(w *world) { *w.eu = gatetest.Edges{Old: w.eu.Old} },
 			change: func(w *world) {
-				w.eu.CutOff = true
+				w.eu.Disconnected = true
 				w.rules.Canary = false
 				w.eu.Canary = 0
 			},
-			within: never, want: []string{"waits: 1 of 1 edges are cut off from core"},
+			within: never, want: []string{"waits: 1 of 1 edges are disconnected from core"},
 		},
 	} {
 		t.Run(name, s.run)
@@ -439,8 +439,8 @@ func TestMissingMeasurements(t *testing.T) {
 func TestWaveWaitsOutFailedReading(t *testing.T) {
 	w := newWorld(t)
 	w.readErr = errors.New("connection reset")
-	if w.step(); !strings.Contains(w.verdict.Hold, "connection reset") {
-		t.Errorf("got the hold %q, want the reading's error", w.verdict.Hold)
+	if w.step(); !strings.Contains(w.verdict.BlockedBy, "connection reset") {
+		t.Errorf("blocked by %q, want the reading's error", w.verdict.BlockedBy)
 	}
 }
 

@@ -109,7 +109,7 @@ func (a *audience) checkArrivals(recent period, share float64) (lockout string, 
 		usual := whole(a.before.Refusals[reason] * seconds)
 
 		if experience.ShowsLockout(whole(expected), whole(passed), refused, usual) {
-			return fmt.Sprintf("users are locked out: %.0f got in during the last minute, %.0f were expected, and %d attempts were refused (reason: %s)", passed, expected, refused, reason), true
+			return fmt.Sprintf("users are locked out: %.0f new connections were accepted during the last minute, %.0f were expected, and %d attempts were refused (reason: %s)", passed, expected, refused, reason), true
 		}
 		refusalsRose = refusalsRose || expected > 0 && experience.RefusalsExplain(whole(expected), refused, usual)
 	}

@@ -11,8 +11,8 @@ import (
 
 // A Sample has the counters of one edge since its start.
 type Sample struct {
-	Uptime time.Duration // 0: not known
-	CutOff bool          // it has no core node that can serve it, although its pod may be ready
+	Uptime       time.Duration // 0: not known
+	Disconnected bool          // it has no core node that can serve it, although its pod may be ready
 
 	Drained bool // it sends its clients to other regions, because its own is not active
 

@@ -22,8 +22,8 @@ const (
 	// maxShared is how long a harm is waited out that unchanged regions have too. All regions share core, so the
 	// change may be its cause after all.
 	maxShared = 5 * time.Minute
-	// maxHold is how long harm is waited out in total. A peak can last for hours, and so can ordinary growth.
-	maxHold = 15 * time.Minute
+	// maxBlocked is how long harm is waited out in total. A peak can last for hours, and so can ordinary growth.
+	maxBlocked = 15 * time.Minute
 	// drainAftermath is how long the canary gets to reconnect to a region that was drained.
 	drainAftermath = time.Minute
 	// maxPause is how long a soak continues while a new period has too few measurements.
@@ -48,8 +48,8 @@ type trial struct {
 	sharedSince time.Time // zero: no harm is being waited out
 	excused     string    // the harm that is being waited out, with its other cause
 
-	held   time.Duration // for how long harm has been waited out in total
-	cutOff persistence
+	blockedFor   time.Duration // for how long harm has been waited out in total
+	disconnected persistence
 }
 
 func newTrial(reading Reading, now time.Time) *trial {
@@ -81,7 +81,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 
 	t.notePeak(r, h)
 	if t.excused != "" {
-		t.held += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
+		t.blockedFor += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
 	}
 
 	p := h.since(t.from)
@@ -111,7 +111,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 	}
 
 	if missing := t.missing(h, p, canary); missing != "" {
-		isPause := r.now.Sub(t.from) < maxPause || t.cutOff.present && t.cutOff.lasted < experience.Window
+		isPause := r.now.Sub(t.from) < maxPause || t.disconnected.present && t.disconnected.lasted < experience.Window
 		t.measured = t.measured && isPause
 		return t.wait(missing)
 	}
@@ -119,7 +119,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 	t.measured = true
 	t.sharedSince = time.Time{}
 	t.excused = ""
-	return Verdict{Known: true, Figures: figures, Hold: doubt}
+	return Verdict{Known: true, Figures: figures, BlockedBy: doubt}
 }
 
 // wait returns a verdict that keeps the rollout from going on. A soak that has begun continues.
@@ -127,7 +127,7 @@ func (t *trial) wait(why string) Verdict {
 	if t.excused != "" && why != t.excused {
 		why += "; before that, " + t.excused
 	}
-	return Verdict{Known: t.measured, Figures: why, Hold: why}
+	return Verdict{Known: t.measured, Figures: why, BlockedBy: why}
 }
 
 // findHarms collects the harms from the edges' metrics and from the canary.
@@ -213,8 +213,8 @@ func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 
 	// While nobody gets in anywhere, a restart of the edges would only lock out the users who are still connected.
 	hasLockout := slices.ContainsFunc(harms, func(found harm) bool { return found.lockout })
-	if t.held >= maxHold && !hasLockout {
-		why := fmt.Sprintf("%s. After %.0f minutes the cause is still unclear", excused, maxHold.Minutes())
+	if t.blockedFor >= maxBlocked && !hasLockout {
+		why := fmt.Sprintf("%s. After %.0f minutes the cause is still unclear", excused, maxBlocked.Minutes())
 		return Verdict{Known: true, Broken: []string{why}, Unproven: true, Figures: figures}
 	}
 
@@ -277,13 +277,13 @@ func (t *trial) isShared(r *round, found harm) bool {
 
 // missing says which measurements the change still needs to pass; empty: none.
 func (t *trial) missing(h *history, p period, canary CanaryResult) string {
-	cutOff := 0
+	disconnected := 0
 	for _, sample := range h.Edges {
-		if sample.CutOff {
-			cutOff++
+		if sample.Disconnected {
+			disconnected++
 		}
 	}
-	t.cutOff.update(cutOff > 0, h.elapsed, experience.Window)
+	t.disconnected.update(disconnected > 0, h.elapsed, experience.Window)
 
 	rules := h.Rules
 	messages, _ := p.messages(canary.Sent)
@@ -296,8 +296,8 @@ func (t *trial) missing(h *history, p period, canary CanaryResult) string {
 		return h.Err.Error()
 	case len(h.Edges) == 0 && rules.hasBounds():
 		return "it has no edge"
-	case cutOff > 0: // their clients have left, so they count no errors
-		return fmt.Sprintf("%d of %d edges are cut off from core", cutOff, len(h.Edges))
+	case disconnected > 0: // their clients have left, so they count no errors
+		return fmt.Sprintf("%d of %d edges are disconnected from core", disconnected, len(h.Edges))
 	case rules.Canary && !canary.Known && len(canary.Delays) == 0:
 		return canary.Figures
 	case tooFew && !rules.Canary:

@@ -121,9 +121,9 @@ func (w *world) account(_ string, since time.Time) gate.CanaryResult {
 func (w *world) move(change func()) {
 	w.pass(2 * time.Minute)
 	deadline := w.now.Add(time.Minute)
-	for w.step(); w.verdict.Hold != ""; w.step() {
+	for w.step(); w.verdict.BlockedBy != ""; w.step() {
 		if w.now.After(deadline) {
-			w.t.Fatalf("the wave does not begin: %s", w.verdict.Hold)
+			w.t.Fatalf("the wave does not begin: %s", w.verdict.BlockedBy)
 		}
 	}
 
@@ -159,7 +159,7 @@ func (w *world) run() (outcome string, took time.Duration) {
 			w.soakFrom = -1
 		case len(v.Broken) > 0:
 			return "failed: " + strings.Join(v.Broken, "; "), took
-		case v.Hold != "":
+		case v.BlockedBy != "":
 		case w.soakFrom < 0:
 			w.soakFrom = took
 			fallthrough

@@ -53,7 +53,7 @@ func overHTTPS(t *testing.T, bare string) gitrepo.Options {
 	return gitrepo.Options{URL: server.URL + "/" + filepath.Base(bare), Credentials: dir}
 }
 
-// overSSH serves a repository to the holder of one key.
+// overSSH serves a repository to the owner of one key.
 func overSSH(t *testing.T, bare string) gitrepo.Options {
 	t.Helper()
 	identity := contentOf(gittest.Key(t))

@@ -41,10 +41,10 @@ func readSample(text []byte, now time.Time) (gate.Sample, error) {
 
 	disconnected := page["barrage_edge_core_connected"] != nil && page.sum("barrage_edge_core_connected") == 0
 	sample := gate.Sample{
-		CutOff:  disconnected || page.sum("barrage_edge_core_useless") > 0,
-		Drained: page.sum("barrage_edge_region_left") > 0,
-		Counts:  page.counts(),
-		Service: page.service(),
+		Disconnected: disconnected || page.sum("barrage_edge_core_useless") > 0,
+		Drained:      page.sum("barrage_edge_region_left") > 0,
+		Counts:       page.counts(),
+		Service:      page.service(),
 	}
 
 	// The gauge includes connections that are about to be refused, of which a lockout has many.

@@ -46,15 +46,15 @@ var (
 
 // A Status is the state of a cluster at one time.
 type Status struct {
-	Known    bool            `json:"known"`
-	Why      string          `json:"why,omitempty"`      // why the status is not known
-	Fetched  string          `json:"fetched,omitempty"`  // revision of the repository that Flux has fetched
-	Source   string          `json:"source,omitempty"`   // Flux's problem with the repository; empty: none
-	Held     string          `json:"held,omitempty"`     // why the cluster does not follow the repository; empty: it does
-	UID      string          `json:"uid,omitempty"`      // of Flux's namespace; it is unique to the cluster
-	Parts    []rollout.Part  `json:"parts,omitempty"`    // Barrage's parts, by name
-	Replicas map[string]Pods `json:"replicas,omitempty"` // by name of the Deployment or StatefulSet
-	Event    string          `json:"event,omitempty"`    // Flux's newest event
+	Known       bool            `json:"known"`
+	Why         string          `json:"why,omitempty"`      // why the status is not known
+	Fetched     string          `json:"fetched,omitempty"`  // revision of the repository that Flux has fetched
+	Source      string          `json:"source,omitempty"`   // Flux's problem with the repository; empty: none
+	SyncBlocked string          `json:"held,omitempty"`     // why the cluster does not follow the repository; empty: it does
+	UID         string          `json:"uid,omitempty"`      // of Flux's namespace; it is unique to the cluster
+	Parts       []rollout.Part  `json:"parts,omitempty"`    // Barrage's parts, by name
+	Replicas    map[string]Pods `json:"replicas,omitempty"` // by name of the Deployment or StatefulSet
+	Event       string          `json:"event,omitempty"`    // Flux's newest event
 
 	Services  map[string]Service `json:"services,omitempty"`
 	Conflict  string             `json:"conflict,omitempty"`  // another Service has the external metrics API
@@ -164,7 +164,7 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 		s.Source = message
 	}
 	if suspended(source) {
-		s.Held = "the source " + rollout.SuspendedText("source git", c.place.FluxNamespace, c.place.Source)
+		s.SyncBlocked = "the source " + rollout.SuspendedText("source git", c.place.FluxNamespace, c.place.Source)
 	}
 
 	list, err := c.Applied(ctx)
@@ -183,8 +183,8 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 		switch k := &list[i]; {
 		case isPartName(k.GetName()):
 			s.Parts = append(s.Parts, c.withMissingSecret(ctx, part(k, s.Services)))
-		case suspended(k) && s.Held == "":
-			s.Held = rollout.SuspendedText("kustomization", c.place.FluxNamespace, c.place.Source)
+		case suspended(k) && s.SyncBlocked == "":
+			s.SyncBlocked = rollout.SuspendedText("kustomization", c.place.FluxNamespace, c.place.Source)
 		}
 	}
 	slices.SortFunc(s.Parts, func(a, b rollout.Part) int { return strings.Compare(a.Name, b.Name) })
@@ -200,8 +200,8 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 				continue // the user's own objects run other images
 			}
 			s.Replicas[o.GetName()] = pods(o)
-			if s.Held == "" {
-				s.Held = whyIgnored(o)
+			if s.SyncBlocked == "" {
+				s.SyncBlocked = whyIgnored(o)
 			}
 		}
 	}

@@ -144,7 +144,7 @@ func TestContextThatLeadsElsewhere(t *testing.T) {
 	}
 }
 
-func TestHeldNamesTheCommandThatResumes(t *testing.T) {
+func TestBlockedSyncNamesTheCommandThatResumes(t *testing.T) {
 	const workload = "/apis/apps/v1/namespaces/barrage/deployments"
 	for wantText, change := range map[string]func(map[string]string){
 		"flux resume source git flux-system": func(a map[string]string) {
@@ -162,12 +162,12 @@ func TestHeldNamesTheCommandThatResumes(t *testing.T) {
 	} {
 		a := responses()
 		change(a)
-		if s := api(t, a, 0).Status(t.Context()); !s.Known || !strings.HasSuffix(s.Held, "; "+wantText) {
+		if s := api(t, a, 0).Status(t.Context()); !s.Known || !strings.HasSuffix(s.SyncBlocked, "; "+wantText) {
 			t.Errorf("%+v, want %s", s, wantText)
 		}
 	}
-	if s := api(t, responses(), 0).Status(t.Context()); s.Held != "" {
-		t.Errorf("nothing is suspended: %q", s.Held)
+	if s := api(t, responses(), 0).Status(t.Context()); s.SyncBlocked != "" {
+		t.Errorf("nothing is suspended: %q", s.SyncBlocked)
 	}
 }
 

@@ -51,10 +51,10 @@ func TestSamplesSkipOnlyDeadPods(t *testing.T) {
 	}
 }
 
-func TestEdgeWithoutCoreIsCutOff(t *testing.T) {
+func TestEdgeWithoutCoreIsDisconnected(t *testing.T) {
 	for gauge, want := range map[string]bool{"connected 1": false, "connected 0": true, "useless 0": false, "useless 1": true} {
 		s, err := readSample(fmt.Appendf(nil, "%s# TYPE barrage_edge_core_%s gauge\nbarrage_edge_core_%s\n", edgePage, strings.Fields(gauge)[0], gauge), time.Now())
-		if err != nil || s.CutOff != want {
+		if err != nil || s.Disconnected != want {
 			t.Errorf("%s: %+v, %v", gauge, s, err)
 		}
 	}

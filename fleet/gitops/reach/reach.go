@@ -37,7 +37,7 @@ const (
 
 const coreSelector = "app.kubernetes.io/name=core"
 
-// Certificate holds the --tls flag of commands that use this package. Embed it in their flags with yaml:",inline".
+// Certificate contains the --tls flag of commands that use this package. Embed it in their flags with yaml:",inline".
 type Certificate struct {
 	TLS string `yaml:"tls" value:"DIR" env:"BARRAGE_OPERATOR_TLS" context:"tls" help:"directory with the operator's ca.crt, tls.crt and tls.key"`
 }

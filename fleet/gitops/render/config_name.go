@@ -26,7 +26,7 @@ const separator = "\n---\n"
 
 var configOrWorkload = regexp.MustCompile(`(?m)^kind: (ConfigMap|Deployment|StatefulSet)$`)
 
-// A configuredComponent holds the YAML documents of a part, such as core or edge. Only its workloads and the
+// A configuredComponent contains the YAML documents of a part, such as core or edge. Only its workloads and the
 // ConfigMap with its settings are parsed.
 type configuredComponent struct {
 	documents [][]byte

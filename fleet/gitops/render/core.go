@@ -107,7 +107,7 @@ func (c *cluster) core() (component, error) {
 	}
 
 	p.objects = append(p.objects, c.corePolicy()...)
-	p.outside = append(p.outside, c.quorumGuard()...)
+	p.outside = append(p.outside, c.quorumCheck()...)
 	return p, nil
 }
 

@@ -81,12 +81,12 @@ func findConfig(stream []byte, name any) (object, error) {
 	return p.config, err
 }
 
-// HoldCore returns edits that switch the StatefulSets in dir, a core folder, to the update strategy OnDelete.
+// PauseCoreUpdates returns edits that switch the StatefulSets in dir, a core folder, to the update strategy OnDelete.
 // Kubernetes then restarts no pod by itself, but a deleted pod gets the restored template. Flux does not wait
 // for such a StatefulSet, so it applies the parts that depend on core.
 //
 // restored has the files that the rollback returns to. The file that pins the level is kept from currentFiles.
-func HoldCore(dir string, restored, currentFiles map[string][]byte) (map[string][]byte, error) {
+func PauseCoreUpdates(dir string, restored, currentFiles map[string][]byte) (map[string][]byte, error) {
 	name := path.Join(dir, "objects.yaml")
 	pin := path.Join(dir, levelPinFile)
 	p, err := parsePart("", restored[name])

@@ -175,7 +175,7 @@ func (w *world) runs() {
 		set := w.set(c.Name)
 		suspended := set.Annotations[observe.StoppedForRestore] + set.Annotations["kustomize.toolkit.fluxcd.io/reconcile"]
 		if journal := w.has(configMaps, c.Name, "restore"); *set.Spec.Replicas != 1 || suspended != "" || len(helpers) > 0 || journal {
-			w.t.Errorf("%s: %d replicas, held %q, %d helpers, journal %t", c.Name, *set.Spec.Replicas, suspended, len(helpers), journal)
+			w.t.Errorf("%s: %d replicas, suspended %q, %d helpers, journal %t", c.Name, *set.Spec.Replicas, suspended, len(helpers), journal)
 		}
 	}
 }

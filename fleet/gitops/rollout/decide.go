@@ -109,11 +109,11 @@ func SuspendedText(kind, namespace, name string) string {
 
 // Gate is the result of comparing the service's metrics with the bounds of a wave.
 type Gate struct {
-	Known   bool     // there are enough measurements since the cluster has settled
-	Broken  []string // exceeded bounds, with the figures
-	Figures string   // what was measured or is missing, as a text for people
-	Hold    string   // why the rollout must not go on just now; a soak continues meanwhile
-	Before  string   // of a cluster that has not moved: the service as it is now, for its wave's commit
+	Known     bool     // there are enough measurements since the cluster has settled
+	Broken    []string // exceeded bounds, with the figures
+	Figures   string   // what was measured or is missing, as a text for people
+	BlockedBy string   // why the rollout must not go on just now; a soak continues meanwhile
+	Before    string   // of a cluster that has not moved: the service as it is now, for its wave's commit
 
 	Unproven bool // Broken may have another cause than the change
 }
@@ -214,8 +214,8 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 		if !o.Known {
 			return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: fmt.Sprintf("%s is unknown: %s", c, o.Why)}
 		}
-		if o.Gate.Hold != "" {
-			return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: c + ": " + o.Gate.Hold}
+		if o.Gate.BlockedBy != "" {
+			return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: c + ": " + o.Gate.BlockedBy}
 		}
 		for _, part := range o.Parts {
 			if part.Suspended {
@@ -296,8 +296,8 @@ func unready(cluster string, m Moved, o Observation) (why string, rechecking boo
 			return fmt.Sprintf("%s: %s is not ready: %s", cluster, p.Name, p.Message), !p.Failed
 		}
 	}
-	if o.Gate.Hold != "" {
-		return cluster + ": " + o.Gate.Hold, true
+	if o.Gate.BlockedBy != "" {
+		return cluster + ": " + o.Gate.BlockedBy, true
 	}
 	return "", false
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
 )
 
-func TestHoldDelaysNextWaveButNotSoak(t *testing.T) {
+func TestBlockedGateDelaysNextWaveButNotSoak(t *testing.T) {
 	plan := Plan{Waves: []Wave{{Clusters: []string{"eu-1"}, Soak: time.Minute}, {Clusters: []string{"us-1"}}}, Timeout: time.Hour}
 	began := time.Unix(1e9, 0)
 	moved := []Moved{{Commit: "a", At: began, Revisions: []string{"a"}}}
 	ready := Observation{Known: true, Parts: []Part{{Applied: "a", Ready: true}}, Gate: Gate{Known: true}}
-	held := ready
-	held.Gate.Hold = "measuring"
+	blocked := ready
+	blocked.Gate.BlockedBy = "measuring"
 
 	for _, cluster := range []string{"eu-1", "us-1"} {
 		seen := map[string]Observation{"eu-1": ready, "us-1": ready}
-		seen[cluster] = held
+		seen[cluster] = blocked
 		action := Decide(plan, moved, seen, began, began.Add(2*time.Minute))
 
 		wantEqual(t, "action", action.Kind, Wait)

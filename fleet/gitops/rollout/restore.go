@@ -12,13 +12,14 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/quorum"
 )
 
-// Pods lets a rollback deal with the pods that still run the newer version. All maps hold file contents by path.
+// Pods lets a rollback deal with the pods that still run the newer version. All maps contain file contents by path.
 // Edits are files to write on top of the restored ones.
 type Pods interface {
 	// Keep returns edits that keep the ConfigMaps of the newer pods until those pods are replaced.
 	Keep(old, newer map[string][]byte) (edits map[string][]byte, err error)
-	// Hold returns edits of the core folder dir that turn off rolling updates, so that only deleted pods are replaced.
-	Hold(dir string, restored, now map[string][]byte) (edits map[string][]byte, err error)
+	// PauseUpdates returns edits of the core folder dir that turn off rolling updates, so that only deleted
+	// pods are replaced.
+	PauseUpdates(dir string, restored, now map[string][]byte) (edits map[string][]byte, err error)
 	// Delete deletes the pod of a voter, unless it is ready or stopping.
 	Delete(ctx context.Context, v quorum.Voter) error
 }
@@ -103,33 +104,33 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	if err != nil {
 		return "", err
 	}
-	g, err := b.guard(ctx, r.pendingClusters, r.oldFiles, seen)
+	check, err := b.newQuorumCheck(ctx, r.pendingClusters, r.oldFiles, seen)
 	if err != nil {
 		return "", err
 	}
 
-	// A held cluster gets its old core files, but Kubernetes restarts none of its pods (see Pods.Hold).
-	// Where a rolling update could stall, that lets us replace the broken voters first.
-	canHold := func(cluster string) bool { return b.Pods != nil && len(within(r.oldFiles, r.coreFolders[cluster])) > 0 }
-	mustHold := func(cluster string) bool { return canHold(cluster) && g.mayStall(cluster) }
-	admitted, why := g.admit(slices.DeleteFunc(slices.Clone(r.pendingClusters), mustHold))
+	// A cluster whose updates are paused gets its old core files, but Kubernetes restarts none of its pods (see
+	// Pods.PauseUpdates). Where a rolling update could stall, that lets us replace the broken voters first.
+	canPause := func(cluster string) bool { return b.Pods != nil && len(within(r.oldFiles, r.coreFolders[cluster])) > 0 }
+	mustPause := func(cluster string) bool { return canPause(cluster) && check.mayStall(cluster) }
+	admitted, why := check.admit(slices.DeleteFunc(slices.Clone(r.pendingClusters), mustPause))
 
-	// The core of each cluster is either restored, held, or left as it is for now.
+	// The core of each cluster is either restored, paused, or left as it is for now.
 	c := Change{Copies: map[string]string{}, Edits: maps.Clone(r.restoredFiles)}
-	var held, newlyHeld []string
+	var paused, newlyPaused []string
 	for _, cluster := range r.pendingClusters {
 		switch core := r.coreFolders[cluster]; {
 		case slices.Contains(admitted, cluster):
 			// Its core folder is restored along with the other files.
-		case mustHold(cluster), canHold(cluster) && g.hasUnready(cluster):
-			edits, err := b.Pods.Hold(core, r.restoredFiles, r.currentFiles)
+		case mustPause(cluster), canPause(cluster) && check.hasUnready(cluster):
+			edits, err := b.Pods.PauseUpdates(core, r.restoredFiles, r.currentFiles)
 			if err != nil {
 				return "", err
 			}
 			maps.Copy(c.Edits, edits)
-			held = append(held, cluster)
+			paused = append(paused, cluster)
 			if !r.has(core, c.Edits) {
-				newlyHeld = append(newlyHeld, cluster)
+				newlyPaused = append(newlyPaused, cluster)
 			}
 		default:
 			// Its core folder keeps the current files until the quorums allow a restart.
@@ -149,11 +150,11 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	case len(admitted) > 0 || len(r.pendingClusters) == 0:
 		c.Subject = fmt.Sprintf("fleet: roll back the core nodes of %s from %s", clusterNames(admitted), rec.Title)
 		waits = "restored the core nodes' files of " + clusterNames(admitted)
-	case len(newlyHeld) > 0:
-		c.Subject = fmt.Sprintf("fleet: stop the update of the core nodes of %s to %s", clusterNames(newlyHeld), rec.Title)
-		waits = "stopped the update of the core nodes of " + clusterNames(newlyHeld)
+	case len(newlyPaused) > 0:
+		c.Subject = fmt.Sprintf("fleet: stop the update of the core nodes of %s to %s", clusterNames(newlyPaused), rec.Title)
+		waits = "stopped the update of the core nodes of " + clusterNames(newlyPaused)
 	default:
-		waits = b.replaceBroken(ctx, g, held)
+		waits = b.replaceBroken(ctx, check, paused)
 		return cmp.Or(waits, why+quorumRemedy), nil
 	}
 
@@ -166,17 +167,17 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	return waits, b.commit(ctx, rec, progress(allRestored), c)
 }
 
-// replaceBroken deletes the pod of one broken voter in the clusters that are held. It returns what
+// replaceBroken deletes the pod of one broken voter in the clusters whose updates are paused. It returns what
 // those clusters wait for; empty if they wait only for a quorum.
-func (b *Rollback) replaceBroken(ctx context.Context, g guard, held []string) (waits string) {
-	for _, cluster := range held {
-		if slices.Contains(g.busy, cluster) { // a new pod would get the newer template again
+func (b *Rollback) replaceBroken(ctx context.Context, check quorumCheck, paused []string) (waits string) {
+	for _, cluster := range paused {
+		if slices.Contains(check.busy, cluster) { // a new pod would get the newer template again
 			waits = cmp.Or(waits, cluster+" has not applied the files of its core nodes yet; see barrage fleet status")
 			continue
 		}
 
-		for _, v := range g.state.Broken(cluster) {
-			if err := g.checkDeletion(v); err != nil {
+		for _, v := range check.state.Broken(cluster) {
+			if err := check.checkDeletion(v); err != nil {
 				waits = cmp.Or(waits, err.Error()+quorumRemedy)
 				continue
 			}

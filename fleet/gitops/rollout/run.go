@@ -313,11 +313,11 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 		}
 	}
 
-	g, err := j.guard(ctx, act.Clusters, j.Files, seen)
+	check, err := j.newQuorumCheck(ctx, act.Clusters, j.Files, seen)
 	if err != nil {
 		return "", err
 	}
-	admitted, why := g.admit(act.Clusters)
+	admitted, why := check.admit(act.Clusters)
 	if len(admitted) == 0 {
 		return why, nil
 	}

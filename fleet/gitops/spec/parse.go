@@ -25,7 +25,7 @@ const (
 	maxFederation = 16 // processes of one cluster
 	maxVoters     = 9  // core nodes of the fleet that vote: each publish waits for a quorum
 	maxEdges      = 5000
-	maxEvents     = 1000 // a ConfigMap holds 1 MiB
+	maxEvents     = 1000 // a ConfigMap can store 1 MiB
 	maxSoak       = 7 * 24 * time.Hour
 	minTimeout    = 30 * time.Second // Flux raises shorter timeouts to this
 	maxTimeout    = time.Hour
@@ -155,7 +155,7 @@ func (c *checker) fleet() {
 		if n == "kube-system" {
 			report = c.bad
 		}
-		report("namespace", "the fleet's policies cut off all other pods in %s: use a namespace of its own, such as barrage", n)
+		report("namespace", "the fleet's policies isolate all other pods in %s: use a namespace of its own, such as barrage", n)
 	}
 
 	c.version()

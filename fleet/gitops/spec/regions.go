@@ -177,7 +177,7 @@ func (c *checker) waves() {
 		}
 
 		if len(w.Regions) > 1 && total > 0 && waveVotes > (total-1)/2 {
-			c.bad(key+".regions", "%s hold %d of %d votes: a version that breaks core would take the majority with it; put them into waves of their own", strings.Join(w.Regions, ", "), waveVotes, total)
+			c.bad(key+".regions", "%s have %d of %d votes: a version that breaks core would take the majority with it; put them into waves of their own", strings.Join(w.Regions, ", "), waveVotes, total)
 		}
 
 		if w.Soak < 0 || w.Soak > maxSoak {

@@ -40,7 +40,7 @@ func TestMistakesInAFleet(t *testing.T) {
 		"two of one name":    {"- name: us", "- name: eu", `fleet.yaml:25: regions[1].name: there is already a region "eu", on line 21`},
 		"no cluster":         {"    clusters:\n      - {name: us-1, domain: us-1.example.com, voters: 1}\n", "", "regions[1]: region us has 0 clusters"},
 		"one cluster twice":  {"{name: us-1, domain", "{name: eu-1, domain", `region eu already has a cluster "eu-1"`},
-		"a quorum":           {"[us], soak: 30m, gate: {errors: 0.5, latency: 500ms, canary: true}}\n  - {regions: [ap]", "[us, ap]", "us, ap hold 2 of 3 votes"},
+		"a quorum":           {"[us], soak: 30m, gate: {errors: 0.5, latency: 500ms, canary: true}}\n  - {regions: [ap]", "[us, ap]", "us, ap have 2 of 3 votes"},
 		"an unknown region":  {"regions: [ap]", "regions: [app]", `fleet.yaml:36: waves[2].regions[0]: there is no region "app"; did you mean ap?`},
 		"a region twice":     {"regions: [ap]", "regions: [us]", "region us is in wave 2 already"},
 		"in no wave":         {"  - {regions: [ap]}\n", "", "region ap is in no wave"},

@@ -24,7 +24,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-// versionVariable holds the program's version. The linker sets it.
+// versionVariable contains the program's version. The linker sets it.
 const versionVariable = "github.com/barrage-im/barrage/protocol/ops.release"
 
 // tags leave out gRPC's debugging pages, which no process serves. Their templates would

@@ -67,7 +67,7 @@ func (c Config) roots() (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(data) {
-		return nil, fmt.Errorf("acme.ca: %s holds no certificate; give the ACME server's roots as PEM", c.CA)
+		return nil, fmt.Errorf("acme.ca: %s contains no certificate; give the ACME server's roots as PEM", c.CA)
 	}
 	return pool, nil
 }

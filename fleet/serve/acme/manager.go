@@ -99,7 +99,7 @@ func (m *Manager) load() (err error) {
 }
 
 // File names the PEM file with the chain and its key, which is replaced atomically. Until
-// the first issuance for the domain, it holds a self-signed placeholder.
+// the first issuance for the domain, it contains a self-signed placeholder.
 func (m *Manager) File() string { return filepath.Join(m.dir, certificateFile) }
 
 // Problem says why the certificate is missing or was not renewed, and what to do. It

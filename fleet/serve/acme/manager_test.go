@@ -73,11 +73,11 @@ func TestOpenNamesTheRemedy(t *testing.T) {
 	taken := offline(t)
 	open(t, taken, domain, t.TempDir())
 	for want, change := range map[string]func(*Config){
-		"--tls proxy":          func(c *Config) { c.Listen = taken.Listen },
-		"with a port":          func(c *Config) { c.Listen = "80" },
-		"https URL":            func(c *Config) { c.Directory = "http://127.0.0.1/dir" },
-		"plain address":        func(c *Config) { c.Email = "ops" },
-		"holds no certificate": func(c *Config) { c.CA = "config.go" },
+		"--tls proxy":             func(c *Config) { c.Listen = taken.Listen },
+		"with a port":             func(c *Config) { c.Listen = "80" },
+		"https URL":               func(c *Config) { c.Directory = "http://127.0.0.1/dir" },
+		"plain address":           func(c *Config) { c.Email = "ops" },
+		"contains no certificate": func(c *Config) { c.CA = "config.go" },
 	} {
 		cfg := offline(t)
 		change(&cfg)

@@ -38,14 +38,14 @@ type Client struct {
 	Overrides addressbook.Overrides // of the addresses in a token
 }
 
-// Join uses a token. The same client may repeat it until the token expires. guards describes the machine's edge;
+// Join uses a token. The same client may repeat it until the token expires. accessSettings describes the machine's edge;
 // without any, the cluster does not check them.
-func (c Client) Join(ctx context.Context, token string, guards guard.Set) (*Grant, error) {
+func (c Client) Join(ctx context.Context, token string, accessSettings guard.Set) (*Grant, error) {
 	t, err := ParseToken(token)
 	if err != nil {
 		return nil, Rejection(err.Error())
 	}
-	return c.request(ctx, t.Cores, t.Pin, request{Name: c.Name, Token: token, Guards: guards})
+	return c.request(ctx, t.Cores, t.Pin, request{Name: c.Name, Token: token, AccessSettings: accessSettings})
 }
 
 // Renew gets a new certificate for an edge that is still a member.

@@ -31,7 +31,7 @@ type request struct {
 	Name  string `json:"name"`
 	Token string `json:"token,omitempty"` // empty: a renewal
 
-	Guards guard.Set `json:"guards,omitempty"` // of a joining machine; empty: they are not checked
+	AccessSettings guard.Set `json:"guards,omitempty"` // of a joining machine; empty: they are not checked
 
 	TokenKeys *keysRequest `json:"token_keys,omitempty"` // if it is set, the other fields are not used
 }
@@ -59,9 +59,9 @@ type Server struct {
 	State       func() *rpc.ControlState
 	// Keys returns the files that a machine with a role may have.
 	Keys func(pki.Role) (map[string][]byte, error)
-	// CheckGuards returns a Rejection if a machine with these guards must not join.
-	CheckGuards func(guard.Set) error
-	Life        time.Duration // of certificates
+	// CheckAccessSettings returns a Rejection if a machine with these access settings must not join.
+	CheckAccessSettings func(guard.Set) error
+	Life                time.Duration // of certificates
 
 	TokenKeys *tokenkey.Store
 	// Rotate takes a step of a rotation of the TokenKeys.
@@ -139,7 +139,7 @@ func (s *Server) admit(ctx context.Context, req request, keyHash []byte) (*Grant
 		if err != nil {
 			return nil, Rejection(err.Error())
 		}
-		if err := s.CheckGuards(req.Guards); err != nil { // before the token is spent
+		if err := s.CheckAccessSettings(req.AccessSettings); err != nil { // before the token is spent
 			return nil, err
 		}
 

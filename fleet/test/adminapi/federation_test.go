@@ -34,7 +34,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// processOutput holds the output of a process so far.
+// processOutput contains the output of a process so far.
 type processOutput struct {
 	mu  sync.Mutex // guards the field below
 	out bytes.Buffer

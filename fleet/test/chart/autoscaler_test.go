@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// The published results hold only for the rules that are simulated. TestChartEqualsFleetOfOneCluster extends this to fleets.
+// The published results apply only to the rules that are simulated. TestChartEqualsFleetOfOneCluster extends this to fleets.
 func TestAutoscalerHasTheSimulatedRules(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for mode, rules := range map[string]hpa.Rules{"forecast-only": hpa.Reactive(3, 70), "publish": hpa.Predictive(3, 70)} {

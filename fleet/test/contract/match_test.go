@@ -15,7 +15,7 @@ func toJSON(value any) string {
 	return string(b)
 }
 
-// variables hold values that differ between servers, such as epochs and item ids.
+// variables contain values that differ between servers, such as epochs and item ids.
 type variables map[string]any
 
 var filler = regexp.MustCompile(`<(\d+) bytes>`)

@@ -19,7 +19,7 @@ import (
 
 // A process reads the time through a pointer to a kernel function that is mapped into its own
 // memory. setClock redirects that pointer to a function that calls the kernel's and adds an
-// offset to the time of day. The machine's clock and the process's monotonic clock are not
+// offset to the wall clock. The machine's clock and the process's monotonic clock are not
 // affected.
 
 // clockCode is that function, in the machine language of amd64. It begins with two
@@ -34,7 +34,7 @@ var clockCode = []byte{
 	0x48, 0x83, 0xc4, 0x08, // add rsp, 8
 	0x5e,       // pop rsi
 	0x5f,       // pop rdi
-	0x85, 0xff, // test edi, edi: 0 is the time of day
+	0x85, 0xff, // test edi, edi: 0 is the wall clock
 	0x75, 0x27, // jne the end
 	0x48, 0x8b, 0x46, 0x08, // mov rax, [rsi+8]: nanoseconds
 	0x48, 0x03, 0x05, 0xd7, 0xff, 0xff, 0xff, // add rax, the offset
@@ -56,7 +56,7 @@ const (
 	clockRoom  = 128 // bytes at the end of the kernel's code that must be free
 )
 
-// needClocks skips a test where processes cannot be given another time of day.
+// needClocks skips a test where processes cannot be given another wall-clock time.
 func needClocks(t *testing.T) {
 	t.Helper()
 	if runtime.GOARCH != "amd64" {
@@ -64,7 +64,7 @@ func needClocks(t *testing.T) {
 	}
 }
 
-// setClock puts the time of day of a running process ahead of the machine's, or
+// setClock puts the wall clock of a running process ahead of the machine's, or
 // behind it.
 func setClock(p *rig.Process, ahead time.Duration) error {
 	pointer, err := clockPointer(p.Program)
@@ -107,7 +107,7 @@ func changeClock(p *rig.Process, mem *os.File, pointer int64, ahead time.Duratio
 		return err
 	}
 	if !bytes.Equal(there, make([]byte, clockRoom)) {
-		return errors.New("this kernel leaves no room for another clock")
+		return errors.New("this kernel leaves no space for another clock")
 	}
 	code := bytes.Clone(clockCode)
 	copy(code, now)

@@ -137,7 +137,7 @@ func TestFullPredictorClocks(t *testing.T) {
 }
 
 // linkOutlivesClocks sets a predictor's clock back just before it pings an idle connection from
-// KEDA. By the time of day, the reply is then older than the ping.
+// KEDA. By the wall clock, the reply is then older than the ping.
 func linkOutlivesClocks(t *testing.T, p *rig.Process, keda string) {
 	t.Helper()
 	const quiet, wait = time.Minute, 10 * time.Second // predictor/keda: silence

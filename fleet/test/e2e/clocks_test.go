@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// A wrongClock describes an incorrect time of day in some processes.
+// A wrongClock describes an incorrect wall clock in some processes.
 type wrongClock struct {
 	who       string // leader, follower, majority (of the core nodes), edge, federation or predictor
 	ahead     time.Duration
@@ -86,7 +86,7 @@ func allWrong() (all []wrongClock) {
 func startClocks(t *testing.T, edges int) (*rig.Cluster, *rig.Load) {
 	t.Helper()
 	needClocks(t)
-	c := rig.StartCluster(t, rig.ClusterOptions{AnyDay: true})
+	c := rig.StartCluster(t, rig.ClusterOptions{AnyWallClock: true})
 	c.Endpoints = c.Endpoints[:2*edges]
 	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 10, PerRoom: 3, Interval: 100 * time.Millisecond, Seed: seed(t)})
 	l.Progress(t, 100)

@@ -1,4 +1,4 @@
-// Package e2e holds the end-to-end tests. They run the real binary with real sockets and disks,
+// Package e2e contains the end-to-end tests. They run the real binary with real sockets and disks,
 // inject faults, and check what every client saw with package history. Package rig starts the
 // processes and the load.
 package e2e

@@ -242,8 +242,8 @@ func TestRulesReachEveryRegion(t *testing.T) {
 	})
 }
 
-// refusedRules pushes rules that every edge must refuse. held is a word that stays blocked.
-func (d *dev) refusedRules(t *testing.T, held string) {
+// refusedRules pushes rules that every edge must refuse. blockedWord is a word that stays blocked.
+func (d *dev) refusedRules(t *testing.T, blockedWord string) {
 	t.Helper()
 	o, words := d.operator, wordList(t, "block", "innocent")
 
@@ -274,7 +274,7 @@ func (d *dev) refusedRules(t *testing.T, held string) {
 	}
 	for i := range d.pages {
 		v := d.enter(t, i, "tester", "quiet-arena")
-		v.refused(t, held+"!", protocol.Blocked)
+		v.refused(t, blockedWord+"!", protocol.Blocked)
 		v.post(t, "an innocent remark")
 		v.leave()
 	}

@@ -34,7 +34,7 @@ func TestHostilePeers(t *testing.T) {
 	generous(t, g)
 	core := g.Cores[0]
 	everybody := g.startBystander(t)
-	release := guardMemory(t, core)
+	release := checkMemoryLimit(t, core)
 	own := func(role pki.Role, name string, alpn ...string) *tls.Config {
 		return rig.Issue(t, g.CA, role, name, "").ClientConfig(pki.Core, alpn...)
 	}
@@ -119,7 +119,7 @@ func TestHostilePeers(t *testing.T) {
 	everybody.end(t)
 	log := core.Tail(1_000_000)
 	if strings.Contains(log, "panic") {
-		t.Error("the log of the core holds a panic")
+		t.Error("the log of the core contains a panic")
 	}
 }
 

@@ -62,7 +62,7 @@ func handshakeRefused(reason string) string {
 
 // slowAttacks wait for one of the edge's timeouts. They run concurrently.
 var slowAttacks = []attack{
-	{"a length announced and held open", 200, closedAs("malformed"), announceAndWait},
+	{"a length announced and kept open", 200, closedAs("malformed"), announceAndWait},
 	{"a frame in single bytes", 50, closedAs("malformed"), trickle},
 	{"a request that never ends", 200, handshakeRefused("request"), neverRequest},
 	{"silence", 1000, closedAs("handshake_timeout"), sendNothing},
@@ -189,7 +189,7 @@ func TestHostileConnections(t *testing.T) {
 	g := startTarget(t)
 	generous(t, g)
 	everybody := g.startBystander(t)
-	release := guardMemory(t, g.Edges[0])
+	release := checkMemoryLimit(t, g.Edges[0])
 	offenders := 0
 	t.Run("patient", func(t *testing.T) {
 		var all sync.WaitGroup // t.Parallel would run as many as there are processors

@@ -136,13 +136,13 @@ func TestHostileUsers(t *testing.T) {
 			PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
 		})
 	everybody := g.startBystander(t)
-	release := guardMemory(t, g.Edges[0])
+	release := checkMemoryLimit(t, g.Edges[0])
 	for _, a := range abuses {
 		t.Run(a.name, a.test(g))
 	}
 	release(0)
 	everybody.end(t)
-	t.Run("what metrics do not hold", func(t *testing.T) { metricsAreBounded(t, g) })
+	t.Run("what metrics do not contain", func(t *testing.T) { metricsAreBounded(t, g) })
 	t.Run("what the public port does not serve", func(t *testing.T) { publicPort(t, g) })
 	if n := metric(t, g.Edges[0], "barrage_edge_session_panics_total"); n != 0 {
 		t.Errorf("%v panics", n)
@@ -476,7 +476,7 @@ func linesAndEscapes(t *testing.T, g *target, _ attack) {
 			"a message": "a secret message", "a token": raw[len(raw)-40:], "a wrong token": "wrong-token",
 		} {
 			if bytes.Contains(log, []byte(secret)) {
-				t.Errorf("the log of %s holds %s", p.Name, what)
+				t.Errorf("the log of %s contains %s", p.Name, what)
 			}
 		}
 	}

@@ -92,7 +92,7 @@ func (v *volume) unmount() error {
 // such as a log's, will read as zeros (Linux 6.18: in 13 of 100 cuts). A killed process cannot
 // pass that result on, just like a machine without power.
 func cutPower(volumes []*volume, processes ...*rig.Process) error {
-	// A process that another test starts meanwhile would hold the descriptors for a moment, and keep a volume busy.
+	// A process that another test starts meanwhile would inherit the descriptors for a moment, and keep a volume busy.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	fds := make([]int, 0, len(volumes))

@@ -36,10 +36,10 @@ type fault struct {
 	class faultClass
 	begin beginFault
 
-	useless bool // the process cannot serve, so it must stop saying that it is ready
-	shows   bool // status or /readyz must show that something is wrong with the process
-	ends    bool // the process may end; it is started again after the round
-	spoils  bool // the data directory may have to be replaced, in this round or a later one
+	unhealthy bool // the process cannot serve, so it must stop saying that it is ready
+	shows     bool // status or /readyz must show that something is wrong with the process
+	ends      bool // the process may end; it is started again after the round
+	spoils    bool // the data directory may have to be replaced, in this round or a later one
 
 	sign string // with shows: a word that status must have; empty: any problem counts
 
@@ -60,7 +60,7 @@ var searchFaults = []fault{
 	{name: "core-killed", class: onCore, begin: killProcess, shows: true, ends: true},
 	{name: "core-paused", class: onCore, begin: pauseProcess, shows: true},
 	{name: "disk-slow", class: onCore, begin: delaySyncs(3 * time.Second), shows: true, ends: true},
-	{name: "disk-stalled", class: onCore, begin: delaySyncs(time.Minute), shows: true, useless: true, ends: true},
+	{name: "disk-stalled", class: onCore, begin: delaySyncs(time.Minute), shows: true, unhealthy: true, ends: true},
 	{name: "core-no-descriptors", class: onCore, begin: takeDescriptors, ends: true},
 	{name: "byte-changed", class: onCore, begin: damageFile(1, func(b byte) byte { return b ^ 0x10 }), spoils: true},
 	{name: "sector-zeroed", class: onCore, begin: damageFile(512, func(byte) byte { return 0 }), spoils: true},
@@ -68,22 +68,22 @@ var searchFaults = []fault{
 	{name: "empty-directory", class: onCore, begin: startWithEmptyDirectory, spoils: true},
 	{name: "old-directory", class: onCore, begin: restoreOldDirectory, spoils: true},
 	{name: "wrong-address", class: onCore, begin: advertiseWrongAddress, ends: true},
-	{name: "removed-returns", class: onCore, begin: removeAndRestart, useless: true, ends: true, spoils: true},
+	{name: "removed-returns", class: onCore, begin: removeAndRestart, unhealthy: true, ends: true, spoils: true},
 
-	{name: "core-cut-off", class: onCoreNetwork, begin: linksToAll(packetsDropped), shows: true, useless: true},
-	{name: "core-cut-from-cores", class: onCoreNetwork, begin: partitionFromCores, shows: true, useless: true},
-	{name: "core-deaf", class: onCoreNetwork, begin: hearNoCore, shows: true, useless: true},
-	{name: "core-mute", class: onCoreNetwork, begin: reachNoCore, shows: true, useless: true},
+	{name: "core-partitioned", class: onCoreNetwork, begin: linksToAll(packetsDropped), shows: true, unhealthy: true},
+	{name: "core-partitioned-from-cores", class: onCoreNetwork, begin: partitionFromCores, shows: true, unhealthy: true},
+	{name: "core-deaf", class: onCoreNetwork, begin: hearNoCore, shows: true, unhealthy: true},
+	{name: "core-mute", class: onCoreNetwork, begin: reachNoCore, shows: true, unhealthy: true},
 	{name: "bridge", class: onCoreNetwork, begin: partitionFromOneCore, shows: true},
-	{name: "core-cut-from-edges", class: onCoreNetwork, begin: partitionFromEdges},
+	{name: "core-partitioned-from-edges", class: onCoreNetwork, begin: partitionFromEdges},
 
 	{name: "edge-killed", class: onEdge, begin: killProcess, shows: true, ends: true},
 	{name: "edge-paused", class: onEdge, begin: pauseProcess, shows: true},
 	{name: "edge-no-descriptors", class: onEdge, begin: takeDescriptors},
 	{name: "edge-clock", class: onEdge, begin: shiftClock},
-	{name: "edge-cut-off", class: onEdge, begin: partitionFromCores, shows: true, useless: true},
-	{name: "edge-deaf", class: onEdge, begin: hearNoCore, shows: true, useless: true},
-	{name: "edge-mute", class: onEdge, begin: reachNoCore, shows: true, useless: true},
+	{name: "edge-partitioned", class: onEdge, begin: partitionFromCores, shows: true, unhealthy: true},
+	{name: "edge-deaf", class: onEdge, begin: hearNoCore, shows: true, unhealthy: true},
+	{name: "edge-mute", class: onEdge, begin: reachNoCore, shows: true, unhealthy: true},
 }
 
 // A faultRound is one fault or a pair.

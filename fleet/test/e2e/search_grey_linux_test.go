@@ -35,7 +35,7 @@ func greySchedule(seed uint64) []faultRound {
 }
 
 // greyShards alternates for each fault. Several shards need several elections. A single one puts all messages on one
-// connection, where each lost packet holds up more of them.
+// connection, where each lost packet delays more of them.
 func greyShards(seed uint64) int {
 	if seed%8 == 0 {
 		return searchShards

@@ -208,7 +208,7 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound, seed uint64) {
 	t.Logf("the edges' lease is %s", lease)
 	// checkMembers reads the members of all rooms again and again, faster than a user may.
 	edge := []string{"--lease", lease, "--limits-read-rate", "1000", "--limits-read-burst", "1000"}
-	o := rig.ClusterOptions{Shards: searchShards, AnyDay: true, EdgeFlags: edge}
+	o := rig.ClusterOptions{Shards: searchShards, AnyWallClock: true, EdgeFlags: edge}
 	if anyFault(rounds, func(f fault) bool { return f.fills }) {
 		o.DataDirs = mountSmallDisks(t, 2*rig.CoreCount)
 	}

@@ -165,11 +165,11 @@ func delayPackets(t *testing.T, mark uint16, delay time.Duration) {
 	if err := request(config, 2, 0, 0, 0, 0, 1, 0, 0, 0); err != nil { // send only the ids of packets
 		t.Fatal(err)
 	}
-	type held struct {
+	type delayedPacket struct {
 		id  []byte
 		due time.Time
 	}
-	waiting := make(chan held, 1024) // the kernel's queue has as many
+	waiting := make(chan delayedPacket, 1024) // the kernel's queue has as many
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer close(waiting)
@@ -179,7 +179,7 @@ func delayPackets(t *testing.T, mark uint16, delay time.Duration) {
 				return
 			}
 			if n >= attribute+8 && binary.NativeEndian.Uint16(b[4:]) == packet {
-				waiting <- held{slices.Clone(b[attribute+4 : attribute+8]), time.Now().Add(delay)}
+				waiting <- delayedPacket{slices.Clone(b[attribute+4 : attribute+8]), time.Now().Add(delay)}
 			}
 		}
 	})

@@ -33,7 +33,7 @@ var sixNodeFaults = []fault{
 	{name: "region-removed", class: onCluster, begin: removeRegion, remote: true},
 	{name: "region-nearly-full", class: onCluster, begin: nearlyFillRegion, fills: true},
 	{name: "region-unmounted", class: onCluster, begin: unmountRegion, remote: true},
-	{name: "disk-full", class: onCore, begin: fillDisk, shows: true, useless: true, ends: true, fills: true},
+	{name: "disk-full", class: onCore, begin: fillDisk, shows: true, unhealthy: true, ends: true, fills: true},
 }
 
 func hasSixNodes(seed uint64) bool { return seed%3 == 1 }

@@ -216,7 +216,7 @@ func (w *faultWatch) evaluate(t *testing.T, lasted time.Duration) {
 	t.Helper()
 	what := w.fault.name + " of " + w.process.Name
 	t.Logf("%s: last ready after %.1f s; last sign after %.1f s: %q", what, w.lastReady.Seconds(), w.shown.Seconds(), w.sign)
-	if w.fault.useless && w.lastReady > faultLimit {
+	if w.fault.unhealthy && w.lastReady > faultLimit {
 		t.Errorf("BROKEN readiness: %s: it still said that it is ready after %.1f s", what, w.lastReady.Seconds())
 	}
 	// An early sign does not count, because any election causes one.

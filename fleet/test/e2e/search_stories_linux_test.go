@@ -86,7 +86,7 @@ func damageNewest(t *testing.T, s *search, p *rig.Process) func() {
 const trailingEntries = 512
 
 // fallBehind keeps a node away until a leader has made a snapshot far beyond the end of that node's log. It must then
-// catch up: with a copy if the leader had no room for the entries, and otherwise without one.
+// catch up: with a copy if the leader had no space for the entries, and otherwise without one.
 func fallBehind(copies bool) beginFault {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		const room = "bulk"
@@ -120,7 +120,7 @@ func fallBehind(copies bool) beginFault {
 			got := metric(t, p, `barrage_replica_snapshot_bytes_total{direction="received"}`)
 			t.Logf("%s has received %v bytes of snapshots", p.Name, got)
 			if got > 0 && !copies {
-				t.Errorf("BROKEN catch-up: %s needed a copy, although storage.log_bytes has room for all entries", p.Name)
+				t.Errorf("BROKEN catch-up: %s needed a copy, although storage.log_bytes has space for all entries", p.Name)
 			}
 		}
 	}

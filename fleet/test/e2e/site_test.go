@@ -162,7 +162,7 @@ func TestStreamingSite(t *testing.T) {
 	t.Parallel()
 	s := startStreamingSite(t)
 	t.Run("settings", s.testSettings)
-	t.Run("facts", s.testFacts)
+	t.Run("sender attributes", s.testSenderAttributes)
 	t.Run("spam", s.testSpam)
 	t.Run("review", s.testReview)
 	t.Run("two applications", s.testPrefix)
@@ -215,7 +215,7 @@ func (s *streamingSite) testSettings(t *testing.T) {
 	mia.does(protocol.Forbidden, `review {room: "a"}`)
 }
 
-func (s *streamingSite) testFacts(t *testing.T) {
+func (s *streamingSite) testSenderAttributes(t *testing.T) {
 	shop := s.Sign(t, "shop", token.Claims{Rooms: backEndGrants})
 	owner := s.person(t, 1, "ann", withRole(protocol.RoleOwner))
 	owner.does(protocol.OK, `join {room: "b"}`)

@@ -48,7 +48,7 @@ func TestOnlyASeriesThatKeepsRisingIsALeak(t *testing.T) {
 }
 
 // The slack of keepsRising for each kind of series. Raft's pools of connections fill whenever the machine stalls, and
-// hold up to 24 connections of a node.
+// keep up to 24 connections of a node.
 const (
 	slackHeapKB      = 256
 	slackGoroutines  = 10
@@ -61,7 +61,7 @@ const fineHeapProfile = "GODEBUG=memprofilerate=65536"
 // boundedBuffers matches the stacks of the allocations that liveHeap leaves out.
 var boundedBuffers = regexp.MustCompile(`pebble.*newMemTable|segment\.\(\*Writer\)\.appendEntry|bufio\.New.*\n.*raft\.\(\*NetworkTransport\)`)
 
-// A footprint holds the samples of a process since the warm-up.
+// A footprint contains the samples of a process since the warm-up.
 type footprint struct {
 	*rig.Process
 	heapKB, goroutines, descriptors []int

@@ -153,9 +153,9 @@ func resident(t *testing.T, p *rig.Process) int64 {
 	return 0
 }
 
-// guardMemory checks that the process stays within the memory allowed for this number of
+// checkMemoryLimit checks that the process stays within the memory allowed for this number of
 // offenders, until the returned function is called.
-func guardMemory(t *testing.T, p *rig.Process) (release func(offenders int)) {
+func checkMemoryLimit(t *testing.T, p *rig.Process) (release func(offenders int)) {
 	t.Helper()
 	before := resident(t, p)
 	peak, done := before, make(chan struct{})

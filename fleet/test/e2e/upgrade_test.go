@@ -141,7 +141,7 @@ type upgrade struct {
 	checks   int
 }
 
-// archive is a room that does not change while the processes are replaced. It holds the
+// archive is a room that does not change while the processes are replaced. It contains the
 // contents that every node must report.
 type archive struct {
 	size     int               // messages, with those that retract others

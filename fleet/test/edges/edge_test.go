@@ -34,7 +34,7 @@ func (c *cluster) startLight(n int, roundTrip time.Duration) *lightEdge {
 	name := fmt.Sprint("light-", n)
 	client := must(upstream.Start(upstream.Config{
 		Nodes: []string{c.addresses[n%len(c.addresses)]}, Edge: name, Region: "local", Endpoints: []string{"wss://" + name + ".example.com/v1/ws"},
-		Credentials: credentials.NewTLS(c.credentials(pki.Edge, name).ClientConfig(pki.Core, "h2")), Dial: link.New(roundTrip).Dial, Hold: time.Minute,
+		Credentials: credentials.NewTLS(c.credentials(pki.Edge, name).ClientConfig(pki.Core, "h2")), Dial: link.New(roundTrip).Dial, BufferTimeout: time.Minute,
 	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry()))(c.t)
 	c.t.Cleanup(client.Close)
 	e := &lightEdge{Client: client, cluster: c}
@@ -120,7 +120,7 @@ func (c *cluster) startEdge(roundTrip time.Duration, change ...func(*edgenode.Co
 	c.t.Helper()
 	cfg := edgenode.Default()
 	cfg.Name, cfg.Region, cfg.Core, cfg.Anonymous = "edge", "local", c.addresses, true
-	cfg.Listen, cfg.Hold, cfg.Tails.JoinTimeout = edgenode.Listen{TCP: "127.0.0.1:0"}, time.Minute, time.Minute
+	cfg.Listen, cfg.BufferTimeout, cfg.Tails.JoinTimeout = edgenode.Listen{TCP: "127.0.0.1:0"}, time.Minute, time.Minute
 	cfg.Limits.Rooms, cfg.Limits.FrameRate, cfg.Limits.FrameBurst = 100, 100_000, 100_000
 	cfg.Limits.HeartbeatTimeout = time.Hour // users read only while they wait for something
 	for _, f := range change {

@@ -96,7 +96,7 @@ func (f *fleet) suffers() {
 			f.lab("power-on", "eu", machine)
 		})
 	})
-	f.underLoad("a region cut off for 10 s", func() {
+	f.underLoad("a region partitioned for 10 s", func() {
 		f.lab("cut", "ap")
 		f.sleep(10 * time.Second)
 		f.lab("restore", "ap")

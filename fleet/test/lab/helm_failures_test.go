@@ -106,7 +106,7 @@ func (c chartUser) survivesTypos() {
 
 func (c chartUser) keepsQuorum() {
 	waits := func(i int) {
-		c.within(3*time.Minute, fmt.Sprint("the guard holds node ", i), func() bool {
+		c.within(3*time.Minute, fmt.Sprint("the quorum check blocks node ", i), func() bool {
 			for event := range strings.Lines(c.read("eu", "/api/v1/namespaces/barrage/events?fieldSelector=reason%3DFailedDelete", `{range .items[*]}{.message}{"\n"}{end}`)) {
 				if strings.Contains(event, fmt.Sprint("barrage-core-", i)) && strings.Contains(event, "barrage-core-0 is not ready") {
 					return true

@@ -168,7 +168,7 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 		return err
 	}
 
-	// Wait until the router responds. It remembers which regions were cut off, so set their uplinks to match.
+	// Wait until the router responds. It remembers which regions were partitioned, so set their uplinks to match.
 	for {
 		status, err := wan.Get(ctx, l.state)
 		if err == nil {

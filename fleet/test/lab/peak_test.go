@@ -70,7 +70,7 @@ func TestPeak(t *testing.T) {
 	section("failover", (*fleet).failsOverAtPeak)
 }
 
-// failsOverAtPeak loses us and then drains ap. Neither time do the other regions have room for the clients.
+// failsOverAtPeak loses us and then drains ap. Neither time do the other regions have spare capacity for the clients.
 func (f *fleet) failsOverAtPeak() {
 	const viewers = 144
 	f.resetScaling(nil)
@@ -85,14 +85,14 @@ func (f *fleet) failsOverAtPeak() {
 		strings.Repeat(" --server wss://us.example.com/v1/ws", 6) + fmt.Sprintf(" --clients 1 --viewers %d --rate 2", viewers))
 	f.wait("all clients are connected", func() bool { return strings.Contains(crowd.output(), "delivered") })
 	f.sleep(20 * time.Second) // until the predictors have read the edges' reports
-	f.wantTooLittleRoomFor("us")
+	f.wantTooLittleCapacityFor("us")
 	f.wantForecasts()
 
 	f.step("us is lost, ap is drained, and all viewers are in eu", func() {
 		before := f.edges("eu")
 		f.lab("cut", "us")
 		f.sleep(20 * time.Second) // an operator would know of the loss by now
-		f.wantTooLittleRoomFor("ap")
+		f.wantTooLittleCapacityFor("ap")
 		if out := f.sh("barrage region drain ap --timeout 6m"); !strings.Contains(out, "waiting for more edges") {
 			f.t.Error("the drain did not wait for room")
 		}
@@ -115,10 +115,10 @@ func (f *fleet) failsOverAtPeak() {
 	f.sh("barrage region return ap && barrage region return us && barrage event remove peak")
 }
 
-func (f *fleet) wantTooLittleRoomFor(region string) {
+func (f *fleet) wantTooLittleCapacityFor(region string) {
 	f.t.Helper()
 	if out := f.sh("barrage region show " + region); !strings.Contains(out, "too few") {
-		f.t.Errorf("the status does not say that the clients of %s have no room elsewhere", region)
+		f.t.Errorf("the status does not say that the clients of %s have no spare capacity elsewhere", region)
 	}
 }
 

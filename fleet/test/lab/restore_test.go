@@ -26,7 +26,7 @@ func (f *fleet) recovers() {
 	f.within(4*time.Minute, "the schedule has taken a backup", func() bool {
 		return f.read("eu", "/apis/batch/v1/namespaces/barrage/cronjobs/backup", "{.status.lastSuccessfulTime}") != ""
 	})
-	// From now on, the time of day must not decide what is saved.
+	// From now on, the wall clock must not decide what is saved.
 	f.sh(inEU + `patch cronjob backup backup-settings --field-manager=flux -p '{"spec":{"suspend":true}}'`)
 	f.sh(inEU + "delete jobs --all --cascade=foreground")
 	f.sh("barrage room ban lobby mallory")

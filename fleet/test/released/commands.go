@@ -35,7 +35,7 @@ func (p Program) commands(t *testing.T) (lines []string) {
 		}
 
 		// In earlier releases, some command groups listed the flags of their subcommands. Such a
-		// promise still holds if a subcommand accepts the flag.
+		// promise is still kept if a subcommand accepts the flag.
 		for _, sub := range path.Command().Commands {
 			for _, line := range flagsOf(name, append(slices.Clip(path), sub)) {
 				if path.Flags() == nil && slices.Contains(promised, line) {

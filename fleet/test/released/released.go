@@ -16,7 +16,7 @@ import (
 
 const (
 	module = "github.com/barrage-im/barrage"
-	// folder holds the lists. Paths are relative to the repository's root, where the test runs.
+	// folder contains the lists. Paths are relative to the repository's root, where the test runs.
 	folder = "docs/released"
 	// corrections is the list of what was changed on purpose since the last release.
 	corrections = "corrections"

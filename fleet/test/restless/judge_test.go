@@ -91,8 +91,8 @@ func (p *page) advance(e event, last uint64) error {
 	return nil
 }
 
-// holds reports whether the viewer should be in a room.
-func (j *judge) holds(room string) bool {
+// isIn reports whether the viewer should be in a room.
+func (j *judge) isIn(room string) bool {
 	for _, p := range j.pages {
 		if p.room == room {
 			return !j.account.isSignedOut()

@@ -124,7 +124,7 @@ func (n *network) copy(ctx context.Context, from, to net.Conn) {
 	}
 }
 
-// cut ends all connections, and loses what they were holding back.
+// cut ends all connections, and loses what they had buffered.
 func (n *network) cut() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -26,20 +26,20 @@ var roomKinds = []string{"long:a", "long:b", "short:c"}
 type action string
 
 const (
-	openPage  action = "open"
-	closePage action = "close"
-	signIn    action = "sign in"
-	signOut   action = "sign out"
-	holdJoins action = "hold joins" // the edges wait for the admission service
-	admit     action = "admit joins"
-	stall     action = "stall the network"
-	unstall   action = "unstall the network"
-	cut       action = "cut the connection"
-	suspend   action = "suspend"
-	outlast   action = "wait until the token has expired"
-	resume    action = "resume"
-	rotateKey action = "rotate the key"
-	check     action = "check"
+	openPage   action = "open"
+	closePage  action = "close"
+	signIn     action = "sign in"
+	signOut    action = "sign out"
+	delayJoins action = "delay joins" // the edges wait for the admission service
+	admit      action = "admit joins"
+	stall      action = "stall the network"
+	unstall    action = "unstall the network"
+	cut        action = "cut the connection"
+	suspend    action = "suspend"
+	outlast    action = "wait until the token has expired"
+	resume     action = "resume"
+	rotateKey  action = "rotate the key"
+	check      action = "check"
 )
 
 // An account says which tokens the site gives a viewer.
@@ -160,7 +160,7 @@ func (w *scriptWriter) reopen() { w.open(w.closeAny()) }
 
 // slowJoin swipes while joins are pending, often those of a new connection. They may stay pending for later episodes.
 func (w *scriptWriter) slowJoin() {
-	w.do(holdJoins)
+	w.do(delayJoins)
 	if w.oneIn(2) {
 		w.loseConnection()
 	}

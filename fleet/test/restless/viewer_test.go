@@ -180,7 +180,7 @@ func (v *viewer) perform(s step) {
 			v.judge.changeAccount(s.account)
 			v.send(command{Do: strings.ReplaceAll(string(s.action), " ", "-")})
 		})
-	case holdJoins:
+	case delayJoins:
 		v.joins.close()
 	case admit:
 		v.joins.open()
@@ -265,16 +265,16 @@ func (v *viewer) checkMembers() error {
 			return err
 		}
 
-		var isHeld bool
+		var isIn bool
 		v.locked(func() {
 			v.failOnViolation()
-			isHeld = v.judge.holds(room)
+			isIn = v.judge.isIn(room)
 		})
 		isAlone := len(members) == 1 && members[0].Sessions == 1 && v.isUser(members[0].User)
-		if isHeld && !isAlone {
+		if isIn && !isAlone {
 			return fmt.Errorf("%s has the members %+v, want one session of the viewer", room, members)
 		}
-		if !isHeld && len(members) > 0 {
+		if !isIn && len(members) > 0 {
 			return fmt.Errorf("%s has the members %+v, want none", room, members)
 		}
 	}

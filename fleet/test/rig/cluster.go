@@ -51,8 +51,8 @@ type ClusterOptions struct {
 	DataDirs  []string // of the core nodes; empty: in Cluster.Dir
 	Spares    []string // regions of more core nodes, which the caller starts
 
-	NoEdges bool // the caller adds its own
-	AnyDay  bool // certificates and tokens are valid for a month before and after today
+	NoEdges      bool // the caller adds its own
+	AnyWallClock bool // certificates and tokens are valid for a month before and after today
 
 	// FirstAlone starts the first core node before the others, which releases before 0.3.0 need.
 	// Later ones create a cluster only when the other nodes have reported that they have no data.
@@ -106,7 +106,7 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 	for i := 0; i < EdgeCount && !o.NoEdges; i++ {
 		c.AddEdge(t, slices.Concat(o.region(i), o.EdgeFlags)...)
 	}
-	if o.AnyDay {
+	if o.AnyWallClock {
 		c.TokenTTL = Month
 		backdate(t, c.CA, c.Dir)
 	}

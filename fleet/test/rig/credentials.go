@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// Month is how far a clock may be wrong in a cluster with ClusterOptions.AnyDay.
+// Month is how far a clock may be wrong in a cluster with ClusterOptions.AnyWallClock.
 const Month = 30 * 24 * time.Hour
 
 func (c *Cluster) createCredentials(t T) {

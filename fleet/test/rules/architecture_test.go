@@ -159,7 +159,7 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 				t.Errorf("%s imports %s, so every application that uses it would too", p.folder(), folderOf(path))
 			}
 			if slices.Contains(standalone, p.folder()) && ours(path) {
-				t.Errorf("%s imports %s; it must get its facts as arguments", p.folder(), folderOf(path))
+				t.Errorf("%s imports %s; it must get its inputs as arguments", p.folder(), folderOf(path))
 			}
 			if folderOf(path) == coretest || folderOf(path) == acmetest || folderOf(path) == "protocol/peer/outbound/outboundtest" {
 				t.Errorf("%s imports %s, which is only for tests", p.folder(), folderOf(path))

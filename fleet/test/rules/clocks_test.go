@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Processes that serve keep times as numbers by protocol/ops/steady. By the time of day,
+// Processes that serve keep times as numbers by protocol/ops/steady. By the wall clock,
 // connections would be closed and users refused whenever somebody sets a clock.
 func TestServersCountTimeEvenly(t *testing.T) {
 	looked := 0
@@ -25,7 +25,7 @@ func TestServersCountTimeEvenly(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, at := range daysAsNumbers(file) {
-				t.Errorf("%s/%s, line %d: UnixNano is by the time of day; use steady.Nano", p.folder(), name, set.Position(at).Line)
+				t.Errorf("%s/%s, line %d: UnixNano is by the wall clock; use steady.Nano", p.folder(), name, set.Position(at).Line)
 			}
 		}
 	}

@@ -91,12 +91,12 @@ func startNetwork(t *testing.T, names ...string) (map[string]*vm, *acmetest.Pebb
 
 func (l *lan) startVM(t *testing.T, domain string) *vm {
 	m := &vm{domain: domain, varLib: t.TempDir()}
-	holder := rig.NewProcess(t, domain+"-namespaces", "unshare", "", "--net", "--mount",
+	keeper := rig.NewProcess(t, domain+"-namespaces", "unshare", "", "--net", "--mount",
 		"sh", "-ec", `mount --bind "$1" /var/lib; echo mounted; exec sleep infinity`, "sh", m.varLib)
-	holder.Start(t)
-	await.True(t, domain+" has its namespaces", func() bool { return holder.Tail(1) == "mounted" })
+	keeper.Start(t)
+	await.True(t, domain+" has its namespaces", func() bool { return keeper.Tail(1) == "mounted" })
 
-	pid := fmt.Sprint(holder.PID())
+	pid := fmt.Sprint(keeper.PID())
 	m.enter = []string{
 		"--target", pid, "--net", "--mount", "env", "-i", "HOME=" + t.TempDir(),
 		"PATH=" + filepath.Dir(os.Getenv(isolatedProgram)) + ":" + os.Getenv("PATH"),

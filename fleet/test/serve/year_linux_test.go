@@ -67,7 +67,7 @@ func TestYear(t *testing.T) {
 		step.run()
 
 		s.load.Progress(t, 50)
-		s.wantGuards()
+		s.wantAccessSettings()
 		s.wantProblems()
 	}
 
@@ -219,7 +219,7 @@ func (s *site) moveBehindCDN() {
 		s.launch(name)
 	}
 	s.load.Progress(s.t, 50)
-	s.wantGuards()
+	s.wantAccessSettings()
 	s.wantProblems("address-unreachable", "proxy-not-trusted")
 
 	s.settings += "proxy: {trusted: [192.0.2.0/30]}\n"
@@ -241,8 +241,8 @@ func (s *site) replaceMachine() {
 	s.machines["chat4"].await(s.t, "barrage status", "any one")
 }
 
-// wantGuards checks on every machine that the hook is asked, and that only the current key is accepted.
-func (s *site) wantGuards() {
+// wantAccessSettings checks on every machine that the hook is asked, and that only the current key is accepted.
+func (s *site) wantAccessSettings() {
 	for _, name := range s.names() {
 		s.wantResponse(name, s.userToken(), "hello", "200")
 		if s.hasHook {

@@ -47,7 +47,7 @@ func newForecasterMethod(name string, horizon int, seasons []int, known []float6
 		if err != nil {
 			return nil, err
 		}
-		cfg.Guest = e
+		cfg.External = e
 	}
 
 	f, err := forecast.New(cfg)

@@ -143,7 +143,7 @@ func TestForecastsOnPublicSeries(t *testing.T) {
 		// test uses all origins and tolerates a difference of one percent: it only
 		// detects that the intervals become worse.
 		if all.Cov80 < 0.77 || all.Cov80 > 0.84 || all.Cov95 < 0.935 || all.Cov95 > 0.965 {
-			t.Errorf("%s: intervals of 80 %% and 95 %% hold %.3f and %.3f of the samples", name, all.Cov80, all.Cov95)
+			t.Errorf("%s: intervals of 80 %% and 95 %% contain %.3f and %.3f of the samples", name, all.Cov80, all.Cov95)
 		}
 	}
 	t.Logf("geometric means: MAE %.3f (bar %.2f), SPL %.3f (bar %.2f)", math.Exp(mae), barMAE, math.Exp(spl), barSPL)

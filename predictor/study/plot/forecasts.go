@@ -57,7 +57,7 @@ func Forecasts(file string, d ForecastData) error {
 	end := min(len(d.Values), last.Start+len(last.Point))
 	main.series("load", d.From, d.Values[d.From:end], black, 0.8)
 	main.x.min, main.x.max = float64(d.From), float64(end)
-	main.y.max *= 1.25 // room for the legend
+	main.y.max *= 1.25 // space for the legend
 
 	panels := []*panel{main}
 	modes, err := decompose(d, last.Start)

@@ -46,7 +46,7 @@ func Heartbeats(file string, d HeartbeatData) error {
 
 	search.add(shape{kind: dashes, points: []point{{0, d.Timeout}, {end, d.Timeout}}, color: black, size: 0.7})
 	search.y.include(0)
-	search.y.max *= 1.35 // room for the legend
+	search.y.max *= 1.35 // space for the legend
 	for _, a := range []*axis{&cost.x, &cost.y} {
 		a.min, a.max = a.min/1.2, a.max*1.2 // no dot on an edge
 	}

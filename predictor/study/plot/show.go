@@ -43,7 +43,7 @@ func Show(file string, d ShowData) error {
 	return write(file, panels)
 }
 
-// stairs returns a line that holds each value until the next one.
+// stairs returns a line that keeps each value until the next one.
 func stairs(y []float64) (points []point) {
 	for i, v := range y {
 		if i > 0 && v == y[i-1] {

@@ -52,7 +52,7 @@ func (o Options) Validate() error {
 // Limits of a table.
 const (
 	maxBytes    = 256 << 20                      // 2 million samples with long times need 80 MiB
-	maxRows     = series.MaxSamples + sampleRows // with room for headers and totals
+	maxRows     = series.MaxSamples + sampleRows // with space for headers and totals
 	maxColumns  = 200
 	maxLine     = 1 << 20 // bytes; a header can have a long list of labels in each column
 	maxTimeCell = 100     // bytes; "Wednesday, 30 September 2026 at 14:00:00 Central European Summer Time" has 69

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
-// minNumericShare is the share of readable cells from which a column clearly holds numbers.
+// minNumericShare is the share of readable cells from which a column clearly contains numbers.
 const minNumericShare = 0.95
 
 // chooseValueColumn chooses the column with the load: the first one with numbers after the times, or

@@ -81,7 +81,7 @@ export function forecastGraph(p: Predictor) {
   const headline = last
     ? `${number(last.median)} at ${timeOfDay(last.time_ms)} (${number(last.low)} to ${number(last.high)})`
     : "–";
-  const wanted = p.wanted_edges ? plural(p.wanted_edges, "edge") : `room for ${plural(p.wanted_load, "connection")}`;
+  const wanted = p.wanted_edges ? plural(p.wanted_edges, "edge") : `capacity for ${plural(p.wanted_load, "connection")}`;
 
   return el(
     "figure",

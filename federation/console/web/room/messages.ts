@@ -15,7 +15,7 @@ interface History {
 }
 
 const NEWEST = 100; // messages that are shown while the list follows the room
-const HELD = 300; // messages that are shown at most while it stands still
+const MAX_PAUSED = 300; // messages that are shown at most while it is paused
 const NEAR_END = 24; // pixels
 
 function notice(m: Message) {
@@ -69,7 +69,7 @@ export function messagesPanel(life: AbortSignal, room: string) {
   const list = el("ol", { "aria-label": "Messages, the oldest first. Use the arrow keys." });
   const scroller = el("div", { class: "scroller", tabindex: -1 }, list);
   const footer = el("div", { class: "buttons" });
-  let from: number | undefined; // seq of the first message, while the list stands still
+  let from: number | undefined; // seq of the first message, while the list is paused
   let scrolledUp = false;
   let drawn: History | undefined;
 
@@ -86,8 +86,8 @@ export function messagesPanel(life: AbortSignal, room: string) {
     const latest = inUse() ? undefined : await newest(); // the pointer may arrive during the request
 
     from = inUse() ? (from ?? drawn?.messages[0]?.seq) : undefined;
-    const held = from && (await get<History>(path, { from, limit: HELD }).catch(ifMissing(undefined)));
-    if (held) return held;
+    const paused = from && (await get<History>(path, { from, limit: MAX_PAUSED }).catch(ifMissing(undefined)));
+    if (paused) return paused;
 
     from = undefined; // its message may have left the history
     return latest ?? newest();

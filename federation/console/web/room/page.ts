@@ -13,7 +13,7 @@ import { membersPanel, sanctionsPanel } from "./people.ts";
 import { queuePanel } from "./queue.ts";
 import { settingsPanel } from "./settings.ts";
 
-function facts(r: Room | null) {
+function details(r: Room | null) {
   if (!r)
     return note("This room does not exist now: it is created when a user joins. Its settings, queue and sanctions are kept.");
   const leader = r.leader ? `led by ${r.leader}` : "no leader";
@@ -38,7 +38,7 @@ export function roomPage(life: AbortSignal, room: string) {
     button("Export", () => exportMessages(room)),
     button("Clear", () => clear(room)),
   ];
-  const top = [el("h1", {}, room), panel("Room", source, facts, { tools })];
+  const top = [el("h1", {}, room), panel("Room", source, details, { tools })];
   if (!may("moderator")) return [top, empty("Messages, members and settings need the role moderator.")];
   return [
     top,

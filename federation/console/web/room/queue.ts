@@ -1,4 +1,4 @@
-// The review queue: messages that the filter holds back, or that members have reported.
+// The review queue: messages that the filter has held, or that members have reported.
 import { get, roomPath } from "../api.ts";
 import { act } from "../ui/dialog.ts";
 import { el } from "../ui/dom.ts";

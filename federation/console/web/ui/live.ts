@@ -5,7 +5,7 @@ import { duration, SECOND } from "./format.ts";
 import { empty } from "./parts.ts";
 
 /** How much later than planned an answer may come before the data counts as stale. */
-const GRACE = 5 * SECOND; // while a core node is cut off, some answers take 4 s
+const GRACE = 5 * SECOND; // while a core node is partitioned, some answers take 4 s
 
 const sources = new Set<{ refresh(): void }>();
 const painters = new Set<() => void>();
@@ -35,7 +35,7 @@ export class Source<T> {
   /** When data was current, by the wall clock, which also runs while the computer sleeps. */
   at = Date.now();
   private failure = "";
-  private turn = 0;
+  private attempt = 0;
   private timer = 0;
   private readonly listeners: (() => void)[] = [];
 
@@ -55,16 +55,16 @@ export class Source<T> {
     clearTimeout(this.timer);
     if (this.life.aborted || document.hidden) return;
 
-    const turn = ++this.turn;
+    const attempt = ++this.attempt;
     const began = Date.now();
     try {
       const data = await this.load();
-      if (turn !== this.turn) return;
+      if (attempt !== this.attempt) return;
       this.data = data;
       this.failure = this.outdated(data) ?? "";
       if (!this.failure) this.at = Math.min(Date.now(), began + GRACE); // a very late answer may be old
     } catch (error) {
-      if (turn !== this.turn) return;
+      if (attempt !== this.attempt) return;
       this.failure = explain(error);
     }
 

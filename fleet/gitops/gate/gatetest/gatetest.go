@@ -16,10 +16,10 @@ const reportInterval = 2 * time.Second
 // Edges stands for all edges of a cluster. A test sets the exported fields at any time. Core never tells these edges
 // how many users their predecessors had, so they do not notice a lockout that begins with them.
 type Edges struct {
-	Users   int
-	Old     bool // they do not measure the service, like those of 0.4.0
-	CutOff  bool
-	Drained bool
+	Users        int
+	Old          bool // they do not measure the service, like those of 0.4.0
+	Disconnected bool
+	Drained      bool
 
 	// Events per second.
 	Arrivals int // as many users leave
@@ -75,7 +75,7 @@ func (e *Edges) Advance(duration time.Duration) {
 		}
 
 		e.symptoms = nil
-		sample := experience.Sample{At: time.Time{}.Add(e.uptime), Counts: e.counts, Users: e.Users, Stalled: e.CutOff}
+		sample := experience.Sample{At: time.Time{}.Add(e.uptime), Counts: e.counts, Users: e.Users, Stalled: e.Disconnected}
 		for _, name := range e.judge.Observe(sample).GetSymptoms() {
 			e.symptoms = append(e.symptoms, experience.Symptom(name))
 		}
@@ -98,15 +98,15 @@ func (e *Edges) Samples() map[string]gate.Sample {
 	all.Acks[0] += e.canary + e.backEnd
 
 	sample := gate.Sample{
-		Uptime:      max(e.uptime, time.Second),
-		CutOff:      e.CutOff,
-		Drained:     e.Drained,
-		Connections: float64(e.Users),
-		Dropped:     float64(e.dropped),
-		Counts:      all,
-		Publishes:   messages(all),
-		Denied:      map[string]float64{"blocked": float64(e.blocked)},
-		Dismissed:   map[string]float64{"malformed": float64(e.garbled)},
+		Uptime:       max(e.uptime, time.Second),
+		Disconnected: e.Disconnected,
+		Drained:      e.Drained,
+		Connections:  float64(e.Users),
+		Dropped:      float64(e.dropped),
+		Counts:       all,
+		Publishes:    messages(all),
+		Denied:       map[string]float64{"blocked": float64(e.blocked)},
+		Dismissed:    map[string]float64{"malformed": float64(e.garbled)},
 	}
 	if e.Canary > 0 {
 		sample.Connections += 2

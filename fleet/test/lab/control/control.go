@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
-// A Plane is the control plane of one region. Dir holds its certificates
+// A Plane is the control plane of one region. Dir contains its certificates
 // (pki), its database (etcd) and its logs.
 type Plane struct {
 	Region plan.Region

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package daemon runs processes that outlive the command that started them, and finds
-// them again: each has NAME.pid and NAME.log in a folder. The pid file holds the
+// them again: each has NAME.pid and NAME.log in a folder. The pid file contains the
 // process's start time too, so that another process with the same id is never mistaken
 // for it.
 package daemon

@@ -161,7 +161,7 @@ func Push(ctx context.Context, client *http.Client, layout, ref string) (string,
 		return "", fmt.Errorf("OCI layout %s: %w", layout, err)
 	}
 	if len(index.Manifests) == 0 {
-		return "", fmt.Errorf("OCI layout %s holds no image", layout)
+		return "", fmt.Errorf("OCI layout %s contains no image", layout)
 	}
 
 	d := index.Manifests[0]

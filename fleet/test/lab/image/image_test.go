@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/image"
 )
 
-// A layout may hold documents about its image, as those of "make image" do.
+// A layout may contain documents about its image, as those of "make image" do.
 func TestPushTakesTheFirstEntry(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "probe")
 	if err := os.WriteFile(binary, []byte("a program"), 0o755); err != nil {

@@ -143,7 +143,7 @@ func (w *world) attached() (n [cores]int) {
 func (w *world) throws(count int) (n [cores]int) {
 	w.t.Helper()
 	before := w.attached()
-	w.eventually(fmt.Sprint(count, " hand-overs"), func() bool {
+	w.eventually(fmt.Sprint(count, " replacements of the link"), func() bool {
 		sum := 0
 		for i, now := range w.attached() {
 			n[i] = now - before[i]

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package names is the public DNS of the lab: a server at plan.WorldIP for the names below
-// plan.Zone. Each record is a file that holds an address.
+// plan.Zone. Each record is a file that contains an address.
 package names
 
 import (

@@ -31,7 +31,7 @@ type Machine struct {
 	Kube   string // the combined binary
 	Self   string // the lab's own binary, which is process 1 of a node
 	Images string // folder of image archives, loaded when it starts
-	Pause  string // name of the image that holds a pod's namespaces
+	Pause  string // name of the image that keeps a pod's namespaces
 }
 
 // InitCommand is the lab's subcommand that is process 1; its only argument is the folder

@@ -82,7 +82,7 @@ await run(async () => {
     for (const name of ["eu", "us", "ap"]) {
       const region = admin.getByRole("article", { name });
       await says(region, "sample history");
-      await says(region, /Could we lose this region\? (Yes|No)/); // busy edges have no room
+      await says(region, /Could we lose this region\? (Yes|No)/); // busy edges have no spare capacity
       await says(region, "would ask for 1 edge,");
       await region.locator("path.interval").waitFor();
     }

@@ -89,7 +89,7 @@ const hasMissed = (view, seq) => view.gaps.some((gap) => gap.first <= seq && seq
 
 /**
  * The fields of a line that an open page may not know. The author of a shadowed message is not told so, and on becoming a
- * moderator finds it out only while history has the message. The same holds for a removal that the page has missed in a gap.
+ * moderator finds it out only while history has the message. The same applies to a removal that the page has missed in a gap.
  */
 function unknowable(model, view, { own, shadow, seq, sender, status }) {
   if (seq >= model.keptFrom(view.name)) return [];
@@ -135,7 +135,7 @@ export function dueLines(model, view) {
 function missingLine(model, view) {
   const { name, page } = view;
   const due = dueLines(model, view);
-  const held = new Set(view.lines.map(({ seq }) => seq));
+  const shown = new Set(view.lines.map(({ seq }) => seq));
   const gaps = view.room.messages.flatMap(({ gap }) => gap ?? []);
   // Without the right to read history, a page gets only what a join brings.
   const reach = Math.max(
@@ -149,7 +149,7 @@ function missingLine(model, view) {
   const isMarked = (seq) => gaps.some((gap) => gap.first <= seq && seq <= gap.last);
   // A new moderator cannot read what was withheld from the page, if history has dropped it since.
   const isBeyondReach = ({ seq, shadow, own }) => shadow && !own && seq < model.keptFrom(name);
-  const missing = due.find((line) => line.seq >= from && !held.has(line.seq) && !isMarked(line.seq) && !isBeyondReach(line));
+  const missing = due.find((line) => line.seq >= from && !shown.has(line.seq) && !isMarked(line.seq) && !isBeyondReach(line));
   return missing && `line missing: ${missing.seq} is not among [${seqsOf(view)}]`;
 }
 

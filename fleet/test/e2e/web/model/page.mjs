@@ -175,7 +175,7 @@ export class Page {
   views = new Map();
   storage;
 
-  /** `sign(who, seconds)` makes a token. `stored` is what sessionStorage holds from before a reload. */
+  /** `sign(who, seconds)` makes a token. `stored` is what sessionStorage contains from before a reload. */
   constructor(origin, sign, settings, stored = []) {
     const { user, grant, options, shortTokens } = settings;
     const storage = new Map(stored);
@@ -209,7 +209,7 @@ export class Page {
     this.views.delete(name);
   }
 
-  /** Closes the page, and returns what its storage held when it was hidden. */
+  /** Closes the page, and returns what its storage contained when it was hidden. */
   close() {
     this.client.background(true);
     const stored = [...this.storage];

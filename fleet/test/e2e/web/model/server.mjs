@@ -18,7 +18,7 @@ export const edges = [0, 1];
 const temporary = [429, 503, 504];
 /** The pause before that, in milliseconds, if the answer names none. */
 const retryDelay = 100;
-/** HTTP connections to each port: half of the edge's `limits.reads`, which leaves room for the pages. */
+/** HTTP connections to each port: half of the edge's `limits.reads`, which leaves space for the pages. */
 const maxSockets = 32;
 
 const agent = new Agent({ keepAlive: true, maxSockets, timeout: 10_000 });
@@ -185,7 +185,7 @@ export async function startServer(binary, words) {
       return `${signed}.${sign(null, Buffer.from(signed), key).toString("base64url")}`;
     },
 
-    /** The admin API replaces all policies at once, so the sequences that wait for their turn share one write. */
+    /** The admin API replaces all policies at once, so the sequences that are waiting share one write. */
     setPolicy(policy) {
       policies.set(policy.pattern, policy);
       nextWrite ??= lastWrite = lastWrite.then(writePolicies, writePolicies);

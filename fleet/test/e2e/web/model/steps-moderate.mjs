@@ -146,7 +146,7 @@ export async function erase(world, { user }) {
   }
 }
 
-/** Sets a slow mode that shows in the state, and is too short to hold up the sequence. An operator's is locked. */
+/** Sets a slow mode that shows in the state, and is too short to delay the sequence. An operator's is locked. */
 export async function slow(world, { room, by, ms }) {
   const { refusals, send } = actor(world, room, by);
   const state = world.model.room(room);

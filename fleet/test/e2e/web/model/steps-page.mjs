@@ -73,7 +73,7 @@ export function online(world) {
   }
 }
 
-/** Scrolls back. The list must grow, unless it has all that history holds; only then may `older` say that there is no more. */
+/** Scrolls back. The list must grow, unless it has all that history contains; only then may `older` say that there is no more. */
 export async function older(world, { page, room, limit }) {
   const view = world.view(page, room);
   if (!view || view.room.state.phase !== "joined") return unchanged;

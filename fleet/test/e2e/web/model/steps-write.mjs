@@ -124,7 +124,7 @@ export async function wave(world, { room, user, kind, size, purged }) {
   const who = { user, grant: "backEnd" };
   const drafts = Array.from({ length: size }, () => world.draft(kind));
   const stored = [];
-  // A message that is refused temporarily holds up those after it, and the back end sends them again.
+  // A message that is refused temporarily blocks those after it, and the back end sends them again.
   await until(async () => {
     const messages = drafts.map((draft) => ({ room, ...draft, ...speakingAs(user) }));
     const answer = await world.api(world.backEnd, "POST", "/messages", { messages });

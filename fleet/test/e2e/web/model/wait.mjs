@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 /** The bound of every wait, in milliseconds. The slowest promise is that a lost room tries again within 15 s. */
 export const patience = 1000 * Number(process.env.BARRAGE_PATIENCE || 50);
 
-/** How much the server's time of day may differ from that of this process, in milliseconds. */
+/** How much the server's wall clock may differ from that of this process, in milliseconds. */
 export const clockSlack = 100;
 
 /** The longest pause between two looks, in milliseconds. */

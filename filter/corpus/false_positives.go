@@ -106,9 +106,9 @@ func (gaps Gaps) String() string {
 	return strings.Join(names, ", ")
 }
 
-// Guard tries a filter on the built-in ordinary messages. It also reports the entries in scripts
+// CheckFalsePositives tries a filter on the built-in ordinary messages. It also reports the entries in scripts
 // and languages that have no such messages. entries are those that f was compiled from.
-func Guard(f *filter.Filter, entries []filter.Entry) Findings {
+func CheckFalsePositives(f *filter.Filter, entries []filter.Entry) Findings {
 	kinds := map[kind]int{}
 	var scripts scriptFinder
 	for i := range entries {

@@ -7,7 +7,7 @@ import (
 
 // The detector finds errors that stay on one side. Noise and a single outlier are not
 // a change.
-func TestGuard(t *testing.T) {
+func TestChangeDetector(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	noise := func() float64 { return 1.25 * random.NormFloat64() } // expected absolute error 1
 	var g changeDetector

@@ -93,14 +93,14 @@ func TestCheckJoin(t *testing.T) {
 		{member: clusterKey + " --auth-audience chat", joining: clusterKey + " --auth-audience chat"},
 		{admission: "open", want: "admission.address: not set here, but the policy for paid:* needs it"},
 	} {
-		guards, err := joiningEdge(t, tc.joining).guards()
+		accessSettings, err := joiningEdge(t, tc.joining).accessSettings()
 		succeed(t, err)
 		policies := &rpc.Policies{Policies: []*rpc.Policy{{Pattern: "paid:*", Admission: tc.admission}}}
 
 		member := joiningEdge(t, tc.member)
 		succeed(t, writeKeys(member.m, clusterFiles, keyFiles(pki.Edge)...))
 
-		err = member.checkJoin(guards, policies)
+		err = member.checkJoin(accessSettings, policies)
 
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%q joins %q: got %v, want %q", tc.joining, tc.member, err, tc.want)

@@ -39,11 +39,11 @@ func (e *initiate) Forecast(dst []float64) bool {
 	return true
 }
 
-// evaluateGuest returns the mean error one step ahead over the last samples, with the given
+// evaluateExternal returns the mean error one step ahead over the last samples, with the given
 // expert.
-func evaluateGuest(t *testing.T, y []float64, alone bool, guest forecast.Expert) (float64, *forecast.Forecaster) {
+func evaluateExternal(t *testing.T, y []float64, alone bool, external forecast.Expert) (float64, *forecast.Forecaster) {
 	t.Helper()
-	f, err := forecast.New(forecast.Config{Horizon: 5, Quantiles: few, Guest: guest, Alone: alone})
+	f, err := forecast.New(forecast.Config{Horizon: 5, Quantiles: few, External: external, Alone: alone})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,30 +66,30 @@ func weightOf(f *forecast.Forecaster, name string) forecast.Weight {
 	return forecast.Weight{}
 }
 
-// A guest that knows the series makes most of the forecast. One that misleads has no
+// An external model that knows the series makes most of the forecast. One that misleads has no
 // influence.
-func TestGuestEarnsItsPart(t *testing.T) {
+func TestExternalModelEarnsItsShare(t *testing.T) {
 	y := secret(4000)
-	without, _ := evaluateGuest(t, y, false, nil)
+	without, _ := evaluateExternal(t, y, false, nil)
 	good := &initiate{y: y, off: 2}
-	with, f := evaluateGuest(t, y, false, good)
+	with, f := evaluateExternal(t, y, false, good)
 	if w := weightOf(f, "initiate"); with > 0.5*without || w.Share[0] < 0.7 || math.Abs(w.Error[0]-2) > 0.1 {
 		t.Errorf("an expert that knows: %.1f instead of %.1f, %+v", with, without, w)
 	}
 	if good.seen != len(y) || good.queries > 1000+500 {
 		t.Errorf("it saw %d of %d samples, and was asked %d times", good.seen, len(y), good.queries)
 	}
-	with, f = evaluateGuest(t, y, false, &initiate{y: y, off: 500})
+	with, f = evaluateExternal(t, y, false, &initiate{y: y, off: 500})
 	if w := weightOf(f, "initiate"); with > 1.001*without || w.Share[0] > 0.001 {
 		t.Errorf("an expert that misleads: %.1f instead of %.1f, %+v", with, without, w)
 	}
 }
 
-// Alone, a guest makes the whole forecast, even if the other experts would be better.
+// Alone, an external model makes the whole forecast, even if the other experts would be better.
 // The quantiles are calibrated with its errors.
-func TestGuestAlone(t *testing.T) {
+func TestExternalModelAlone(t *testing.T) {
 	y := secret(4000)
-	got, f := evaluateGuest(t, y, true, &initiate{y: y, off: 80})
+	got, f := evaluateExternal(t, y, true, &initiate{y: y, off: 80})
 	if w := weightOf(f, "initiate"); w.Share[0] != 1 {
 		t.Errorf("it has %v of the forecast", w.Share)
 	}
@@ -97,6 +97,6 @@ func TestGuestAlone(t *testing.T) {
 		t.Errorf("the median is %.1f off", got)
 	}
 	if _, err := forecast.New(forecast.Config{Horizon: 5, Quantiles: few, Alone: true}); !errors.Is(err, forecast.ErrConfig) {
-		t.Errorf("alone without a guest: %v, want ErrConfig", err)
+		t.Errorf("alone without an external model: %v, want ErrConfig", err)
 	}
 }

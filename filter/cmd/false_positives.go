@@ -32,7 +32,8 @@ func (s *set) reportExcessHits(trials []corpus.LanguageResult, limit float64, re
 
 		worst := t.Entries()[0].Entry
 		worstEntry := fmt.Sprintf("%q (%s)", clip(s.entries[worst].Word, 40), s.where(worst))
-		// Blamed is the percentage without the hits that corpus.Guard excuses. Only it can make the problem fatal.
+		// Blamed is the percentage without the hits that corpus.CheckFalsePositives excuses. Only it can
+		// make the problem fatal.
 		if t.Blamed <= limit || remedy == "" {
 			s.problems = append(s.problems, fmt.Sprintf("warning: %.1f %% of ordinary messages in %s have a match; if your users write %[2]s, check %s", t.Percent(), t.Language, worstEntry))
 			continue
@@ -52,10 +53,10 @@ func (s *set) warnUntested(gaps corpus.Gaps) {
 	}
 }
 
-// guardPush tries a set that is about to be pushed. Edges refuse rules for their hits in Chinese
+// checkFalsePositives tries a set that is about to be pushed. Edges refuse rules for their hits in Chinese
 // and English only, so the other languages are checked here.
 // Too many hits are fatal if refuse is set, and otherwise a warning.
-func (s *set) guardPush(refuse bool) {
+func (s *set) checkFalsePositives(refuse bool) {
 	f, err := filter.Compile(s.entries, filter.Options{})
 	if err != nil {
 		s.reportUncompilable(err)
@@ -66,7 +67,7 @@ func (s *set) guardPush(refuse bool) {
 	if refuse {
 		remedy = "push with --accept-hits"
 	}
-	found := corpus.Guard(f, s.entries)
+	found := corpus.CheckFalsePositives(f, s.entries)
 	s.warnIfOnlyExceptions()
 	// Languages[0] is the result for Chinese and English.
 	s.reportExcessHits(found.Languages[1:], corpus.MaxPercent, remedy)

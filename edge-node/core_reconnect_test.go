@@ -22,10 +22,10 @@ import (
 // Clients must not notice that the connection to core is replaced, even many times under
 // load. A client that never retries gets a response to every publish and every read.
 // Members receive all messages in order, and no member leaves a room.
-func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
+func TestClientsDoNotNoticeReconnectToCore(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
-	const publishers, rooms, handovers = 4, 3, 20
+	const publishers, rooms, replacements = 4, 3, 20
 	core := startCore(t)
 	reg := prometheus.NewRegistry()
 	e := startEdgeWith(t, core, reg, func(c *Config) { c.CoreAge, c.Limits.ReadRate = minCoreAge, 1e6 })
@@ -59,9 +59,9 @@ func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 		return &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: room(0), Limit: 10}}}
 	})
 	// An edge cancels the two old streams if they have not ended after half a second. So
-	// hand-overs during which the machine has stalled are counted.
+	// replacements of the link during which the machine has stalled are counted.
 	done, last, stalled, broken := 0.0, time.Now(), 0, 0
-	await.True(t, fmt.Sprint(handovers, " hand-overs"), func() bool {
+	await.True(t, fmt.Sprint(replacements, " replacements of the link"), func() bool {
 		if !e.core.Connected() {
 			t.Error("the edge was disconnected from core")
 		}
@@ -72,7 +72,7 @@ func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 			}
 			done, last = n, time.Now()
 		}
-		return done >= handovers
+		return done >= replacements
 	})
 	stop()
 	working.Wait()
@@ -98,7 +98,7 @@ func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 	if n := count(t, reg, "barrage_edge_core_reconnects_total"); n != 0 {
 		t.Errorf("%v connections to core broke", n)
 	}
-	if broken > 2*min(stalled, handovers/4) {
+	if broken > 2*min(stalled, replacements/4) {
 		t.Errorf("%d streams ended with an error; a mesh would count them as failures of the node", broken)
 	}
 	faults(t, core)

@@ -37,8 +37,8 @@ type FeedReader interface {
 	Refresh()
 }
 
-// A FeedGuard checks one reader of a moderation feed against the bans and the settings of the feed's room.
-type FeedGuard struct {
+// A FeedAuthoriser checks one reader of a moderation feed against the bans and the settings of the feed's room.
+type FeedAuthoriser struct {
 	svc      *Service
 	room     string
 	settings atomic.Pointer[hub.Settings] // as of the last check
@@ -46,15 +46,15 @@ type FeedGuard struct {
 
 // Start checks in the background whether the caller may read the feed, and passes the result to reader.Enter. It then
 // repeats the check every banCheckEvery. If core does not respond to a repeated check, the reader stays.
-func (g *FeedGuard) Start(c Caller, reader FeedReader) {
-	if !g.svc.start(func() { g.run(g.svc.ctx, c, reader) }) {
+func (f *FeedAuthoriser) Start(c Caller, reader FeedReader) {
+	if !f.svc.start(func() { f.run(f.svc.ctx, c, reader) }) {
 		// The service is closed. AsError(nil) is the generic Unavailable error.
 		reader.Enter(AsError(nil))
 	}
 }
 
-func (g *FeedGuard) run(ctx context.Context, c Caller, reader FeedReader) {
-	refusal := g.check(ctx, c.Claims())
+func (f *FeedAuthoriser) run(ctx context.Context, c Caller, reader FeedReader) {
+	refusal := f.check(ctx, c.Claims())
 	reader.Enter(refusal)
 	if refusal != nil {
 		return
@@ -72,7 +72,7 @@ func (g *FeedGuard) run(ctx context.Context, c Caller, reader FeedReader) {
 			return
 		}
 
-		refusal := g.check(ctx, c.Claims())
+		refusal := f.check(ctx, c.Claims())
 		switch {
 		case refusal == nil:
 		case refusal.Code == protocol.Banned:
@@ -83,19 +83,19 @@ func (g *FeedGuard) run(ctx context.Context, c Caller, reader FeedReader) {
 	}
 }
 
-func (g *FeedGuard) access(claims *auth.Claims) access {
-	return g.svc.newAccess(claims, protocol.FeedRoom(g.room), g.room, g.svc.hub.Room(g.room))
+func (f *FeedAuthoriser) access(claims *auth.Claims) access {
+	return f.svc.newAccess(claims, protocol.FeedRoom(f.room), f.room, f.svc.hub.Room(f.room))
 }
 
-func (g *FeedGuard) check(ctx context.Context, claims *auth.Claims) *protocol.Error {
+func (f *FeedAuthoriser) check(ctx context.Context, claims *auth.Claims) *protocol.Error {
 	ctx, cancel := context.WithTimeout(ctx, banCheckFor)
 	defer cancel()
 
-	a := g.access(claims)
+	a := f.access(claims)
 	if err := a.load(ctx, newestSettings); err != nil {
 		return err
 	}
-	g.settings.Store(a.settings)
+	f.settings.Store(a.settings)
 
 	if err := a.require(rights.Join); err != nil {
 		return err

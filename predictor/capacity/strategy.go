@@ -5,30 +5,30 @@ import (
 	"time"
 )
 
-// A manner is a way to choose the number of pods.
-type manner int
+// A strategy is a way to choose the number of pods.
+type strategy int
 
 const (
 	// forecasting provides for whatever the forecasts consider likely enough.
-	forecasting manner = iota
+	forecasting strategy = iota
 	// reactive is for loads whose peaks cannot be forecast. With those, the forecasts change with every burst, so pods
 	// are started and removed in vain. It keeps a steady reserve, and otherwise stays close to the load.
 	reactive
-	manners // the number of manners
+	strategies // the number of strategies
 )
 
 const (
 	// keepProbability: a pod is kept if it is needed again, with at least this probability,
 	// before it could be removed and replaced by a new one.
 	keepProbability = 0.25
-	// comparisonPeriod is the past period for which the costs of the manners are compared.
+	// comparisonPeriod is the past period for which the costs of the strategies are compared.
 	comparisonPeriod = 3 * 24 * time.Hour
-	// savingToSwitch is the share of the cost that the reactive manner must save before it is used.
+	// savingToSwitch is the share of the cost that the reactive strategy must save before it is used.
 	savingToSwitch = 0.05
 	// usualWindow is the period whose highest load counts as the current one. A
 	// HorizontalPodAutoscaler uses the same period before it removes pods.
 	usualWindow = 5 * time.Minute
-	// Beyond its reserve, the reactive manner provides for between these multiples of the load.
+	// Beyond its reserve, the reactive strategy provides for between these multiples of the load.
 	minHeadroom, maxHeadroom = 1.1, 1.3
 	// reserveMargin keeps the reserve steady. A pod joins it if it saves this multiple of its cost, and leaves it if it
 	// costs this multiple of what it saves.
@@ -37,11 +37,11 @@ const (
 
 // choose returns how many pods a fleet should have, given its current number (have) and the least
 // that its load allows (need). It updates the fleet's allowance for removing pods; see shrink.
-func (c *decider) choose(set *PolicySet, m manner, have, need int, allowance *float64) int {
+func (c *decider) choose(set *PolicySet, s strategy, have, need int, allowance *float64) int {
 	mayAdd, mayKeep := c.ceiling.Limits(set.lastWeek.Rise())
 	ceiling := max(c.podsFor(mayAdd), min(have, c.podsFor(mayKeep)))
 	maxPods := ceiling
-	if m == reactive {
+	if s == reactive {
 		// The reserve is for the next burst, so the height of the last one does not limit it.
 		reserve := max(c.reserve(set, have), c.podsFor(minHeadroom*set.highest))
 		if c.ceiling.Settling() {

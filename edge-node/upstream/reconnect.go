@@ -61,7 +61,7 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 		}
 
 		c.log.Warn("could not open a new connection to core; keeping the old one", "node", target, "error", err)
-		age.Reset(min(handoverRetry, c.age()))
+		age.Reset(min(replaceRetry, c.age()))
 	}
 }
 

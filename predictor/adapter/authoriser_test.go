@@ -26,7 +26,7 @@ func onlyScaler(q authorisation.SubjectAccessReviewSpec) bool {
 	return q.User == scale && q.ResourceAttributes != nil && q.ResourceAttributes.Group == "external.metrics.k8s.io"
 }
 
-func TestGuardAuthorization(t *testing.T) {
+func TestAuthoriserDecisions(t *testing.T) {
 	proxies, users, strangers := newCA(t), newCA(t), newCA(t)
 	c := newCluster(t, proxies, users)
 	c.may = onlyScaler
@@ -76,7 +76,7 @@ func TestGuardAuthorization(t *testing.T) {
 
 // The cluster's decision must be based on everything that the proxy says about the
 // user, and on the requested metric.
-func TestGuardReviewsUserAccess(t *testing.T) {
+func TestAuthoriserReviewsUserAccess(t *testing.T) {
 	proxies := newCA(t)
 	c := newCluster(t, proxies, proxies)
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
@@ -118,7 +118,7 @@ func TestGuardReviewsUserAccess(t *testing.T) {
 	}
 }
 
-func TestGuardFailsClosed(t *testing.T) {
+func TestAuthoriserFailsClosed(t *testing.T) {
 	proxies, users := newCA(t), newCA(t)
 	c := newCluster(t, proxies, users)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
@@ -173,8 +173,8 @@ func TestBrokenConnectionIsNoRefusal(t *testing.T) {
 }
 
 // Contradictory responses, responses without a name and errors allow nothing.
-func TestGuardRefusesOddResponses(t *testing.T) {
-	g := &guard{log: slog.New(slog.DiscardHandler), tokenCache: newCache[authentication.TokenReviewStatus](), accessCache: newCache[authorisation.SubjectAccessReviewStatus]()}
+func TestAuthoriserRefusesOddResponses(t *testing.T) {
+	a := &authoriser{log: slog.New(slog.DiscardHandler), tokenCache: newCache[authentication.TokenReviewStatus](), accessCache: newCache[authorisation.SubjectAccessReviewStatus]()}
 	u := user{Username: "ann"}
 	r := request(t, load)
 	spec := authorisation.SubjectAccessReviewSpec{User: "ann", Extra: map[string]authorisation.ExtraValue{}, ResourceAttributes: &authorisation.ResourceAttributes{
@@ -188,15 +188,15 @@ func TestGuardRefusesOddResponses(t *testing.T) {
 		{authorisation.SubjectAccessReviewStatus{Allowed: true, Denied: true}, false},
 		{authorisation.SubjectAccessReviewStatus{EvaluationError: "no"}, false},
 	} {
-		g.accessCache.put(encode(spec), test.status, time.Now())
-		if err := g.authorise(r, u, "live", "barrage_load"); (err == nil) != test.allowed {
+		a.accessCache.put(encode(spec), test.status, time.Now())
+		if err := a.authorise(r, u, "live", "barrage_load"); (err == nil) != test.allowed {
 			t.Errorf("%+v: %v", test.status, err)
 		}
 	}
-	g.trust.Store(&trust{})
+	a.trust.Store(&trust{})
 	r.Header.Set("Authorization", "Bearer t")
-	g.tokenCache.put([]byte("t"), authentication.TokenReviewStatus{Authenticated: true}, time.Now())
-	if u, err := g.identify(r); err == nil {
+	a.tokenCache.put([]byte("t"), authentication.TokenReviewStatus{Authenticated: true}, time.Now())
+	if u, err := a.identify(r); err == nil {
 		t.Errorf("a token without a user is %+v", u)
 	}
 }

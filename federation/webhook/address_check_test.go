@@ -16,9 +16,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// TestGuardChecksAddresses: no address is connected to here. The client's dialer only
+// TestAddressCheck: no address is connected to here. The client's dialer only
 // records them.
-func TestGuardChecksAddresses(t *testing.T) {
+func TestAddressCheck(t *testing.T) {
 	const (
 		never = iota
 		always
@@ -73,7 +73,7 @@ func TestGuardChecksAddresses(t *testing.T) {
 				}
 				receiver := url.URL{Scheme: "https", Host: net.JoinHostPort(host, "443")}
 				err := postOnce(t, options, receiver.String()).err
-				if allowed != (len(dialled) == 1) || allowed == errors.Is(err, errGuarded) {
+				if allowed != (len(dialled) == 1) || allowed == errors.Is(err, errAddressRefused) {
 					t.Errorf("%s, by name: %t, %+v: connected to %q: %v", ip, byName, cfg, dialled, err)
 				}
 			}
@@ -87,8 +87,8 @@ func postOnce(t *testing.T, options outbound.Options, address string) outcome {
 	return p.post(t.Context(), &rpc.Webhook{Url: address}, "msg_1", []byte("{}"), nil)
 }
 
-// The proxy is on loopback, which the guard forbids for receivers. All its tunnels lead to the test's own server.
-func TestGuardChecksReceiverBehindProxy(t *testing.T) {
+// The proxy is on loopback, which the address check forbids for receivers. All its tunnels lead to the test's own server.
+func TestAddressCheckAppliesBehindProxy(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestGuardRefusesCommonWords(t *testing.T) {
+func TestFalsePositiveCheckRefusesCommonWords(t *testing.T) {
 	for language, body := range map[string]string{
 		"German": "und\nder\nich\n", "Japanese": "の\n", "Russian": "и\nчто\nэто\n", "Arabic": "في\nمن\nعلى\n",
 	} {
@@ -28,7 +28,7 @@ func TestGuardRefusesCommonWords(t *testing.T) {
 	}
 }
 
-func TestGuardOnlyWarnsOfCommonForeignWord(t *testing.T) {
+func TestFalsePositiveCheckOnlyWarnsOfCommonForeignWord(t *testing.T) {
 	for _, body := range []string{"die\n", "%language en\ndie\ndas\n"} {
 		contains(t, must(t, "check", write(t, "t.txt", "%list 1\n"+body)), "if your users write German")
 	}
@@ -37,7 +37,7 @@ func TestGuardOnlyWarnsOfCommonForeignWord(t *testing.T) {
 	}
 }
 
-func TestGuardReportsCoverageGaps(t *testing.T) {
+func TestFalsePositiveCheckReportsCoverageGaps(t *testing.T) {
 	list := write(t, "t.txt", "%list 1\n그리고\n나는\nและ\nest\tlanguage=fr\n")
 	const want = "no built-in ordinary messages for the entries in script Hangul (2), language fr (1), script Thai (1)"
 	out := must(t, "check", list)

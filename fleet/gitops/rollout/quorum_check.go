@@ -17,41 +17,41 @@ const (
 	corePart   = "barrage-core"
 )
 
-// A guard decides which core nodes may restart. The zero guard allows all.
-type guard struct {
+// A quorumCheck decides which core nodes may restart. The zero value allows all.
+type quorumCheck struct {
 	state        quorum.State
 	busy         []string // clusters in which an earlier commit may still restart a core node
 	seen         map[string]Observation
 	ignoreQuorum bool
 }
 
-// guard reads the state of the voters, to decide which of the candidate clusters may get the target files.
-func (f *Fleet) guard(ctx context.Context, candidates []string, target map[string][]byte, seen map[string]Observation) (guard, error) {
+// newQuorumCheck reads the state of the voters, to decide which of the candidate clusters may get the target files.
+func (f *Fleet) newQuorumCheck(ctx context.Context, candidates []string, target map[string][]byte, seen map[string]Observation) (quorumCheck, error) {
 	if f.Voters == nil || len(candidates) == 0 {
-		return guard{}, nil
+		return quorumCheck{}, nil
 	}
 
 	currentFiles, err := f.Repo.Files(f.Repo.Head())
 	if err != nil {
-		return guard{}, err
+		return quorumCheck{}, err
 	}
 	busy, err := f.busy(seen)
 	if err != nil {
-		return guard{}, err
+		return quorumCheck{}, err
 	}
 
 	filesAfter := maps.Clone(currentFiles)
 	maps.Copy(filesAfter, target)
-	return guard{state: f.Voters(ctx, currentFiles, filesAfter), busy: busy, seen: seen, ignoreQuorum: f.IgnoreQuorum}, nil
+	return quorumCheck{state: f.Voters(ctx, currentFiles, filesAfter), busy: busy, seen: seen, ignoreQuorum: f.IgnoreQuorum}, nil
 }
 
 // admit returns the candidate clusters whose core nodes can restart at the same time without the loss of a quorum.
 // The second result explains why the first refused cluster must wait; it is empty if all are admitted.
-func (g guard) admit(candidates []string) (admitted []string, why string) {
+func (q quorumCheck) admit(candidates []string) (admitted []string, why string) {
 	for _, c := range candidates {
-		others := slices.DeleteFunc(slices.Concat(g.busy, admitted), func(other string) bool { return other == c })
+		others := slices.DeleteFunc(slices.Concat(q.busy, admitted), func(other string) bool { return other == c })
 		slices.Sort(others)
-		if err := g.state.Check(c, slices.Compact(others)...); err != nil && !g.ignoreQuorum {
+		if err := q.state.Check(c, slices.Compact(others)...); err != nil && !q.ignoreQuorum {
 			why = cmp.Or(why, fmt.Sprintf("the core nodes of %s wait: %v (if that lasts, see docs/guide/rollouts.md#troubleshooting-a-rollout)", c, err))
 		} else {
 			admitted = append(admitted, c)
@@ -59,9 +59,9 @@ func (g guard) admit(candidates []string) (admitted []string, why string) {
 	}
 
 	// A cluster that cannot be read may be the cause of the wait, so name it.
-	for _, c := range slices.Sorted(maps.Keys(g.seen)) {
-		if why != "" && !g.seen[c].Known {
-			why += fmt.Sprintf("; %s is unknown: %s", c, g.seen[c].Why)
+	for _, c := range slices.Sorted(maps.Keys(q.seen)) {
+		if why != "" && !q.seen[c].Known {
+			why += fmt.Sprintf("; %s is unknown: %s", c, q.seen[c].Why)
 		}
 	}
 	return admitted, why
@@ -69,36 +69,36 @@ func (g guard) admit(candidates []string) (admitted []string, why string) {
 
 // checkDeletion returns an error if the pod of a broken voter must not be deleted now. If core's status is unknown
 // (state.Shards is empty), an unready pod may still vote in some shards, so a cluster's pods stop one at a time.
-func (g guard) checkDeletion(v quorum.Voter) error {
-	if g.ignoreQuorum {
+func (q quorumCheck) checkDeletion(v quorum.Voter) error {
+	if q.ignoreQuorum {
 		return nil
 	}
-	for _, other := range g.state.Group(v.Group) {
-		if other.Stopping && len(g.state.Shards) == 0 {
+	for _, other := range q.state.Group(v.Group) {
+		if other.Stopping && len(q.state.Shards) == 0 {
 			return fmt.Errorf("%s waits while %s is stopping", v.Name, other.Name)
 		}
 	}
-	return g.state.CheckVoter(v, g.busy...)
+	return q.state.CheckVoter(v, q.busy...)
 }
 
 // mayStall reports whether a rolling update may never reach a cluster's broken voter. A StatefulSet
 // replaces its pods from the highest number down, and waits for each. An update that is still
 // running may break a voter at any time.
-func (g guard) mayStall(cluster string) bool {
-	voters := g.state.Group(cluster)
-	running := slices.Contains(g.busy, cluster) && slices.ContainsFunc(g.seen[cluster].Parts, func(p Part) bool { return p.Name == corePart && !p.Failed })
+func (q quorumCheck) mayStall(cluster string) bool {
+	voters := q.state.Group(cluster)
+	running := slices.Contains(q.busy, cluster) && slices.ContainsFunc(q.seen[cluster].Parts, func(p Part) bool { return p.Name == corePart && !p.Failed })
 	if running && len(voters) > 1 {
 		return true
 	}
 
-	// Count the voters that are not up or must restart. If there is only one, no other can hold up its replacement.
+	// Count the voters that are not up or must restart. If there is only one, no other can block its replacement.
 	affected := slices.DeleteFunc(voters, func(v quorum.Voter) bool { return v.Health == quorum.Up && !v.Restarts })
-	return len(affected) > 1 && len(g.state.Broken(cluster)) > 0
+	return len(affected) > 1 && len(q.state.Broken(cluster)) > 0
 }
 
 // hasUnready reports whether a voter keeps Flux from applying the parts that depend on core.
-func (g guard) hasUnready(cluster string) bool {
-	return g.seen[cluster].Known && slices.ContainsFunc(g.state.Group(cluster), quorum.Voter.Unready)
+func (q quorumCheck) hasUnready(cluster string) bool {
+	return q.seen[cluster].Known && slices.ContainsFunc(q.state.Group(cluster), quorum.Voter.Unready)
 }
 
 // busy returns the clusters in which an earlier commit may still restart a core node.

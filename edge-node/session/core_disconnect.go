@@ -7,10 +7,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// An edge that core does not serve is stranded, or cut off. It keeps its connections, but asks its clients to move. Clients over
-// UDP need care. Once Kubernetes marks the edge as not ready, their packets go to another edge, which does not know
-// their connections, and they would take most of a minute to notice. So the request is sent while this edge is still
-// ready, and tells them to wait until the load balancer has switched to other edges.
+// An edge that core does not serve counts as disconnected from core. It keeps its connections, but asks its clients to
+// move. Clients over UDP need care. Once Kubernetes marks the edge as not ready, their packets go to another edge,
+// which does not know their connections, and they would take most of a minute to notice. So the request is sent while
+// this edge is still ready, and tells them to wait until the load balancer has switched to other edges.
 const (
 	lostAfter = upstream.LostAfter
 	// LostGrace is how long an edge that has lost core still counts as ready for probes
@@ -21,17 +21,17 @@ const (
 	lostWaitMin = 5 * time.Second
 	lostWaitMax = 10 * time.Second
 	lostEvery   = 200 * time.Millisecond // how often watchCore checks the connection to core
-	// strandedWait bounds that delay for clients over TCP, and for all if there is no load
+	// disconnectedWait bounds that delay for clients over TCP, and for all if there is no load
 	// balancer. They move soon, because they cannot publish.
-	strandedWait = time.Second
+	disconnectedWait = time.Second
 	// repeatRequestAfter is when clients are asked a second time. It doubles up to maxRepeatRequestAfter. Clients that
 	// send Connect.IfCutOff keep searching by themselves, but older ones may have settled for this edge.
 	repeatRequestAfter    = 30 * time.Second
 	maxRepeatRequestAfter = 2 * time.Minute
 )
 
-// isCutOff reports whether core does not serve this edge, and may serve others.
-func (s *Server) isCutOff() bool {
+// isDisconnectedFromCore reports whether core does not serve this edge, and may serve others.
+func (s *Server) isDisconnectedFromCore() bool {
 	core := s.Core.Service()
 	return (core.Lasting() || s.Core.Unreached() >= lostAfter) && !core.Everywhere
 }
@@ -42,7 +42,7 @@ func (s *Server) mayHaveAlternative(udp bool) bool {
 	return s.Core.Unreached() > 0 || len(s.Router.OtherEndpoints(udp)) > 0
 }
 
-// watchCore runs in its own goroutine. It asks clients to move while this edge is cut off.
+// watchCore runs in its own goroutine. It asks clients to move while this edge is disconnected from core.
 func (s *Server) watchCore() {
 	tick := time.NewTicker(lostEvery)
 	defer tick.Stop()
@@ -63,13 +63,13 @@ func (s *Server) watchCore() {
 		}
 
 		const withUDP = true
-		if time.Since(askedAt) < interval || !s.isCutOff() || !s.mayHaveAlternative(withUDP) {
+		if time.Since(askedAt) < interval || !s.isDisconnectedFromCore() || !s.mayHaveAlternative(withUDP) {
 			continue
 		}
 
 		// Those who are still here have found nothing better, so a repeated request is not urgent.
 		s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", s.Count(), "reason", problem)
-		s.askAllToLeave(max(strandedWait, interval/2))
+		s.askAllToLeave(max(disconnectedWait, interval/2))
 		askedAt = time.Now()
 		interval = min(max(2*interval, repeatRequestAfter), maxRepeatRequestAfter)
 	}
@@ -92,7 +92,7 @@ func (s *Server) askAllToLeave(window time.Duration) {
 
 // requestReconnect asks the client to reconnect elsewhere, after a random time between the two delays.
 func (s *Session) requestReconnect(reason string, minDelay, maxDelay time.Duration) {
-	s.sendReconnect(reason, minDelay, maxDelay, s.srv.Router.StrandedEndpoints(s.udp))
+	s.sendReconnect(reason, minDelay, maxDelay, s.srv.Router.EndpointsWhileDisconnected(s.udp))
 }
 
 func (s *Session) sendReconnect(reason string, minDelay, maxDelay time.Duration, endpoints []string) {

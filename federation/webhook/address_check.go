@@ -8,16 +8,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 )
 
-// A guard checks the IP address of each receiver, after its name was resolved, so that a webhook cannot
+// An addressCheck checks the IP address of each receiver, after its name was resolved, so that a webhook cannot
 // reach services that trust this machine or its proxy, such as the metadata service of a cloud.
-type guard struct {
+type addressCheck struct {
 	private, loopback bool // whether such addresses are allowed
 }
 
-func newGuard(cfg Config) *guard { return &guard{private: cfg.Private, loopback: cfg.Loopback} }
+func newAddressCheck(cfg Config) *addressCheck {
+	return &addressCheck{private: cfg.Private, loopback: cfg.Loopback}
+}
 
-// errGuarded marks connections that the guard has refused.
-var errGuarded = errors.New("webhooks may not lead there")
+// errAddressRefused marks connections that the address check has refused.
+var errAddressRefused = errors.New("webhooks may not lead there")
 
 var (
 	thisNet  = netip.MustParsePrefix("0.0.0.0/8")
@@ -29,18 +31,18 @@ var (
 )
 
 // check refuses an address that webhooks must not reach. It is an outbound.Guard.
-func (g *guard) check(ip netip.Addr, encrypted bool) error {
+func (c *addressCheck) check(ip netip.Addr, encrypted bool) error {
 	ip = innermost(ip)
-	refuse := func(why string) error { return fmt.Errorf("%w: %s is %s", errGuarded, ip, why) }
+	refuse := func(why string) error { return fmt.Errorf("%w: %s is %s", errAddressRefused, ip, why) }
 	switch scope := dialer.ScopeOf(ip); {
 	case scope == dialer.Loopback:
-		if !g.loopback {
+		if !c.loopback {
 			return refuse("this machine; for development, set webhooks.loopback of barrage serve or barrage federation")
 		}
 	case scope == dialer.Special, thisNet.Contains(ip), reserved.Contains(ip):
 		return refuse("not the address of a receiver: it is link-local, multicast, reserved or a metadata service")
 	case scope == dialer.Private, localNAT64.Contains(ip):
-		if !g.private {
+		if !c.private {
 			return refuse("in a private network; to allow these, set webhooks.private of barrage serve or barrage federation")
 		}
 	case !encrypted:

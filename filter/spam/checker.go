@@ -21,26 +21,26 @@ const (
 	keyMS = 90_000
 )
 
-// A Guard counts the texts and the stopped messages of all rooms of an edge. It is safe for concurrent use.
+// A Checker counts the texts and the stopped messages of all rooms of an edge. It is safe for concurrent use.
 // Its memory is bounded: when it is full it evicts the lowest counts, and so lets more pass.
-type Guard struct {
+type Checker struct {
 	seed   maphash.Seed // so that nobody can choose which counts are pushed out
 	keys   table        // its locks are taken before the others
 	counts table
 	recent [recentLists]recentList
 }
 
-// NewGuard returns a Guard that has seen nothing.
-func NewGuard() *Guard {
-	g := &Guard{seed: maphash.MakeSeed()}
-	g.keys.buckets = make([]bucket, keyBuckets)
-	g.counts.buckets = make([]bucket, countBuckets)
-	return g
+// NewChecker returns a Checker that has seen nothing.
+func NewChecker() *Checker {
+	c := &Checker{seed: maphash.MakeSeed()}
+	c.keys.buckets = make([]bucket, keyBuckets)
+	c.counts.buckets = make([]bucket, countBuckets)
+	return c
 }
 
 // Check counts a message and returns the verdict of the spam rules. A retry, which has the same user, key and text,
 // is not counted and gets the same verdict. A message without text passes.
-func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
+func (c *Checker) Check(r *Rules, m Message, now time.Time) Hit {
 	if r == nil || len(r.list) == 0 || len(m.Text) == 0 {
 		return Hit{}
 	}
@@ -52,27 +52,27 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	}
 
 	ms := now.UnixMilli()
-	textHash, userTextHash := g.identify(m.Room, m.User, s.fingerprint)
-	key := mix(userTextHash, maphash.Bytes(g.seed, m.Key))
-	g.keys.prefetch(key, keyMS)
-	g.prefetch(r, textHash, userTextHash)
+	textHash, userTextHash := c.identify(m.Room, m.User, s.fingerprint)
+	key := mix(userTextHash, maphash.Bytes(c.seed, m.Key))
+	c.keys.prefetch(key, keyMS)
+	c.prefetch(r, textHash, userTextHash)
 
 	// The entry of the key keeps the verdict of the first attempt for its retries. Its element checked is 1 once
 	// the message has been counted, and its element verdict has a bit for each repetition rule that it broke.
-	attempt, lock := g.keys.lock(key, ms, keyMS)
+	attempt, lock := c.keys.lock(key, ms, keyMS)
 	if attempt.count[checked] == 0 || len(m.Key) == 0 {
 		increment := uint16(1)
 		if m.TooSoon {
 			increment = 0
 		}
-		attempt.count[verdict] = g.count(r, textHash, userTextHash, checked, increment, ms)
+		attempt.count[verdict] = c.count(r, textHash, userTextHash, checked, increment, ms)
 		attempt.count[checked] = increment
 	}
 
 	// A retry may not have been checked for similar texts yet, because an edge may learn of
 	// raid mode only when core refuses the first attempt.
 	if r.raidCrowd != nil && attempt.count[verdict]&compared == 0 {
-		attempt.count[verdict] |= compared | g.countSimilar(r.raidCrowd, &m, &s, ms)
+		attempt.count[verdict] |= compared | c.countSimilar(r.raidCrowd, &m, &s, ms)
 	}
 	repeated := attempt.count[verdict] &^ compared
 	lock.Unlock()
@@ -81,27 +81,27 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 }
 
 // Saw counts a message that was committed, through any edge. Check uses the larger of this count and its own.
-func (g *Guard) Saw(r *Rules, room, user string, text []byte, now time.Time) {
+func (c *Checker) Saw(r *Rules, room, user string, text []byte, now time.Time) {
 	if !r.CountsRepeats() || len(text) == 0 {
 		return
 	}
 
 	var s shape
 	s.measure(text)
-	textHash, userTextHash := g.identify(room, user, s.fingerprint)
-	g.prefetch(r, textHash, userTextHash)
-	g.count(r, textHash, userTextHash, seen, 1, now.UnixMilli())
+	textHash, userTextHash := c.identify(room, user, s.fingerprint)
+	c.prefetch(r, textHash, userTextHash)
+	c.count(r, textHash, userTextHash, seen, 1, now.UnixMilli())
 	if r.raidCrowd != nil {
 		// The window and the limit are 0, so the text is only stored, and not compared with others.
-		g.remember(&Message{Room: room, User: user, Text: text}, &s, now.UnixMilli(), 0, 0)
+		c.remember(&Message{Room: room, User: user, Text: text}, &s, now.UnixMilli(), 0, 0)
 	}
 }
 
 // countSimilar counts a message for the crowd rule of raid mode. The result has the flag echoed if
 // another user has sent a similar text, and also the rule's bit if their number reaches its limit.
 // A message with TooSoon counts as well, because slow mode may still accept it, and no user counts twice.
-func (g *Guard) countSimilar(u *rule, m *Message, s *shape, ms int64) uint16 {
-	switch g.remember(m, s, ms, u.windowMS, u.limit) {
+func (c *Checker) countSimilar(u *rule, m *Message, s *shape, ms int64) uint16 {
+	switch c.remember(m, s, ms, u.windowMS, u.limit) {
 	case 0:
 		return 0
 	case u.limit:
@@ -112,35 +112,35 @@ func (g *Guard) countSimilar(u *rule, m *Message, s *shape, ms int64) uint16 {
 
 // remember stores a message among the recent texts. It returns how many other users have sent a similar text within
 // windowMS, but at most limit. A cheer is not stored, and the result for it is 0.
-func (g *Guard) remember(m *Message, s *shape, ms, windowMS int64, limit int) (others int) {
+func (c *Checker) remember(m *Message, s *shape, ms, windowMS int64, limit int) (others int) {
 	if brevityOf(m.Text, s) == cheer {
 		return 0
 	}
 
-	t := recentText{room: maphash.String(g.seed, m.Room), user: maphash.String(g.seed, m.User), fingerprint: s.fingerprint, ms: ms}
+	t := recentText{room: maphash.String(c.seed, m.Room), user: maphash.String(c.seed, m.User), fingerprint: s.fingerprint, ms: ms}
 	t.sketch.read(m.Text)
-	return g.recent[t.room%recentLists].add(&t, windowMS, limit)
+	return c.recent[t.room%recentLists].add(&t, windowMS, limit)
 }
 
 // prefetch loads the buckets that count will use into the CPU cache.
-func (g *Guard) prefetch(r *Rules, textHash, userTextHash uint64) {
-	g.counts.prefetch(userTextHash, r.list[0].windowMS)
+func (c *Checker) prefetch(r *Rules, textHash, userTextHash uint64) {
+	c.counts.prefetch(userTextHash, r.list[0].windowMS)
 	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
 		if u := &r.list[i]; u.kind == crowd {
-			g.counts.prefetch(textHash, u.windowMS)
+			c.counts.prefetch(textHash, u.windowMS)
 		}
 	}
 }
 
 // identify returns hashes for a text in a room, and for that text from one user.
-func (g *Guard) identify(room, user string, fingerprint uint64) (textHash, userTextHash uint64) {
-	textHash = mix(maphash.String(g.seed, room), fingerprint)
-	return textHash, mix(textHash, maphash.String(g.seed, user))
+func (c *Checker) identify(room, user string, fingerprint uint64) (textHash, userTextHash uint64) {
+	textHash = mix(maphash.String(c.seed, room), fingerprint)
+	return textHash, mix(textHash, maphash.String(c.seed, user))
 }
 
 // count adds a message to its counts, and returns the bits of the rules whose limits it exceeds.
 // side selects the counter, checked or seen. times is 1, or 0 to read the counts without changing them.
-func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times uint16, ms int64) (repeated uint16) {
+func (c *Checker) count(r *Rules, textHash, userTextHash uint64, side int, times uint16, ms int64) (repeated uint16) {
 	// Rules with the same window share their counts, which must grow only once.
 	type window struct {
 		ms          int64
@@ -160,7 +160,7 @@ func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times u
 		w := &windows[n]
 		if w.ms == 0 {
 			w.ms = u.windowMS
-			w.own = g.counts.add(userTextHash, ms, u.windowMS, side, times)
+			w.own = c.counts.add(userTextHash, ms, u.windowMS, side, times)
 		}
 
 		before := w.own.larger()
@@ -168,7 +168,7 @@ func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times u
 			if !w.hasOthers {
 				// The rule counts users, so only a user's first copy is added.
 				newUsers := times - min(w.own[side], times)
-				w.others = g.counts.add(textHash, ms, u.windowMS, side, newUsers)
+				w.others = c.counts.add(textHash, ms, u.windowMS, side, newUsers)
 				w.hasOthers = true
 			}
 			before = w.others.larger() - min(before, 1) // without this user
@@ -182,17 +182,17 @@ func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times u
 
 // Strike counts a stopped message for the "hits" rule. A retry is not counted. It returns for how long to
 // mute the user if this message exceeds the limit, and otherwise 0.
-func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) {
+func (c *Checker) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) {
 	if !r.mutes() {
 		return 0
 	}
 
 	ms := now.UnixMilli()
 	// Strikes are counted per user and room, whatever the text, so a constant takes the place of the fingerprint.
-	_, user := g.identify(m.Room, m.User, uint64(hits))
-	key := mix(mix(user, maphash.Bytes(g.seed, m.Text)), maphash.Bytes(g.seed, m.Key))
+	_, user := c.identify(m.Room, m.User, uint64(hits))
+	key := mix(mix(user, maphash.Bytes(c.seed, m.Text)), maphash.Bytes(c.seed, m.Key))
 	if len(m.Key) > 0 {
-		earlier := g.keys.add(key, ms, keyMS, checked, 1)
+		earlier := c.keys.add(key, ms, keyMS, checked, 1)
 		if earlier[checked] > 0 {
 			return 0
 		}
@@ -204,7 +204,7 @@ func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) 
 			continue
 		}
 
-		e, lock := g.counts.lock(mix(mix(user, uint64(u.limit)), uint64(u.bit)), ms, u.windowMS)
+		e, lock := c.counts.lock(mix(mix(user, uint64(u.limit)), uint64(u.bit)), ms, u.windowMS)
 		if int(e.count[checked]) == u.limit {
 			mute = max(mute, time.Duration(u.muteMS)*time.Millisecond)
 			e.until = min(e.until, ms+u.muteMS) // after the mute, counting begins again

@@ -23,19 +23,19 @@ func (a accepting) OnResult(p *upstream.Publish, r *rpc.Result) {
 	}
 }
 
-func TestCommandsFollowReshards(t *testing.T) {
+func TestCommandsFollowSplits(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	all := []*rpc.CutRule{{Pattern: "room-1*", Moves: true}}
 	for name, test := range map[string]struct {
-		reshards []*rpc.Cut
-		stored   bool // the commands before the reshard are applied, but not answered
-		welcome  bool // the edge learns the reshards from a new link
+		splits  []*rpc.Cut
+		stored  bool // the commands before the split are applied, but not answered
+		welcome bool // the edge learns the splits from a new link
 	}{
-		"a split":             {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}}, stored: true},
-		"a handover":          {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}}},
-		"splits in a welcome": {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}, {Id: 3, From: 3, To: 4, Split: true, Share: 1 << 31}}, stored: true, welcome: true},
-		"both kinds at once":  {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}, {Id: 2, From: 2, To: 3, Split: true, Rules: all}}},
+		"a split":             {splits: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}}, stored: true},
+		"a reassignment":      {splits: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}}},
+		"splits in a welcome": {splits: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}, {Id: 3, From: 3, To: 4, Split: true, Share: 1 << 31}}, stored: true, welcome: true},
+		"both kinds at once":  {splits: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}, {Id: 2, From: 2, To: 3, Split: true, Rules: all}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,13 +44,13 @@ func TestCommandsFollowReshards(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(core.Stop)
-			c, err := upstream.Start(upstream.Config{Nodes: []string{core.Address()}, Edge: "edge-1", Region: "eu", Hold: 1 << 40}, slog.New(slog.DiscardHandler), nil)
+			c, err := upstream.Start(upstream.Config{Nodes: []string{core.Address()}, Edge: "edge-1", Region: "eu", BufferTimeout: 1 << 40}, slog.New(slog.DiscardHandler), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(c.Close)
 			await.True(t, "the edge is connected", c.Connected)
-			core.Deaf(!test.stored) // a shard hands over only rooms that do not exist
+			core.Deaf(!test.stored) // a shard reassigns only rooms that do not exist
 			var rooms []string
 			for i := range 24 {
 				rooms = append(rooms, fmt.Sprint("room-", i))
@@ -88,8 +88,8 @@ func TestCommandsFollowReshards(t *testing.T) {
 			} else {
 				await.True(t, "the sums of reactions are in the lanes", func() bool { return upstream.ReactionsQueued(c) == len(rooms) })
 			}
-			for _, reshard := range test.reshards {
-				core.Reshard(reshard)
+			for _, split := range test.splits {
+				core.Split(split)
 			}
 			act("fenced")
 			if test.welcome {
@@ -117,7 +117,7 @@ func TestCommandsFollowReshards(t *testing.T) {
 				t.Error(faults)
 			}
 
-			core.Reshard(&rpc.Cut{Id: 9, From: 2, To: 9, Split: true, Share: 1 << 31})
+			core.Split(&rpc.Cut{Id: 9, From: 2, To: 9, Split: true, Share: 1 << 31})
 			core.Route()
 			await.True(t, "an idle edge has leased the new shard", func() bool { return core.Generation(c.Incarnation(), 9) > 0 })
 		})

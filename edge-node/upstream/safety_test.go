@@ -154,7 +154,7 @@ func TestCloseReportsWhichOutcomesAreUnknown(t *testing.T) {
 func TestCommandsFromBeforeAPauseAreRefused(t *testing.T) {
 	inCluster(t, "a", nil, func(f *fakeCluster) {
 		f.recordAlive(time.Now())
-		f.standstills.lastAlive.Add(-int64(time.Minute))
+		f.processPauses.lastAlive.Add(-int64(time.Minute))
 		deadline := time.Now().Add(10 * time.Second)
 
 		if f.Publish(Publish{Room: "lobby", Deadline: deadline, Owner: named("")}, &Message{}) == nil {
@@ -281,7 +281,7 @@ func TestPublishThatWasGivenUpIsNotSent(t *testing.T) {
 	want(t, sends(l, later), "-")
 }
 
-func TestReshardMovesOnlyItsRooms(t *testing.T) {
+func TestSplitMovesOnlyItsRooms(t *testing.T) {
 	from := opened(t)
 	to := opened(t)
 	mustPush(t, from, "moves", "a")
@@ -297,7 +297,7 @@ func TestUnknownShardsAreIgnored(t *testing.T) {
 	c := newClient(Config{}, nil, nil)
 
 	c.lanes.results(&rpc.ProposalResults{Shard: 9})
-	c.lanes.applyReshard(&rpc.Cut{From: 9, To: 10, Split: true}, t0)
+	c.lanes.applySplit(&rpc.Cut{From: 9, To: 10, Split: true}, t0)
 
 	if len(c.lanes.byShard) > 0 {
 		t.Errorf("got the lanes %v, want none", c.lanes.byShard)
@@ -364,18 +364,18 @@ func TestRoomLearnsOfLossesAndCanSubscribeAgain(t *testing.T) {
 	want(t, strings.Join(c.feeds.unsent, " "), "lobby")
 }
 
-// The new shard has nothing of a room that is handed over.
+// The new shard has nothing of a room that is reassigned.
 func TestMembersAreSentToTheRoomsNewShard(t *testing.T) {
-	withReshards := func(reshards ...*rpc.Cut) *rpc.ControlState {
-		return &rpc.ControlState{Cluster: "ours", Routes: &rpc.Routes{First: []uint32{1}, Cuts: reshards}}
+	withSplits := func(splits ...*rpc.Cut) *rpc.ControlState {
+		return &rpc.ControlState{Cluster: "ours", Routes: &rpc.Routes{First: []uint32{1}, Cuts: splits}}
 	}
 	c := newClient(Config{}, nil, nil)
 	c.lanes.byShard[1] = opened(t)
-	c.learn(withReshards())
+	c.learn(withSplits())
 	c.Enter("lobby", "ann", "", nil)
 	c.lanes.queuePresenceCommand(1)
 
-	c.learn(withReshards(&rpc.Cut{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}}}))
+	c.learn(withSplits(&rpc.Cut{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}}}))
 
 	if got := c.lanes.roster.takeChanges(2, c.lanes.roster.dirty[2]); len(got) != 1 {
 		t.Errorf("shard 2 is sent %v, want the members of the lobby", got)

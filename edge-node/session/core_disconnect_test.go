@@ -128,8 +128,8 @@ func TestClientsGetMoveRequestsIfOtherEdgesMayBeServed(t *testing.T) {
 	}
 }
 
-// If the whole region is cut off, its edges would otherwise pass their clients around.
-func TestStrandedEdgeNamesAnotherRegionFirst(t *testing.T) {
+// If the whole region is disconnected from core, its edges would otherwise pass their clients around.
+func TestDisconnectedEdgeNamesAnotherRegionFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core := coretest.New()
 		core.Member("test", "a", "a", "b", "c")

@@ -20,13 +20,15 @@ func (p parts) clusterKeys() []string {
 	return []string{p.m.keyPath(tokensPublic), p.m.keyPath(stack.FilterPublic)}
 }
 
-// guards describes the machine's edge. It needs none of the cluster's keys, so it works before a join.
-func (p parts) guards() (guard.Set, error) { return p.edge("").Guards(p.clusterKeys()...) }
+// accessSettings describes the machine's edge. It needs none of the cluster's keys, so it works before a join.
+func (p parts) accessSettings() (guard.Set, error) {
+	return p.edge("").AccessSettings(p.clusterKeys()...)
+}
 
-// recogniseCopies describes the keys from a copy of a file of clusterKeys as guards describes that file itself.
+// recogniseCopies describes the keys from a copy of a file of clusterKeys as accessSettings describes that file itself.
 func (p parts) recogniseCopies(sets ...guard.Set) error {
 	withDefaults := parts{cfg: Default(), m: p.m}
-	cluster, err := withDefaults.edge("").Guards()
+	cluster, err := withDefaults.edge("").AccessSettings()
 	if err != nil {
 		return err
 	}
@@ -53,7 +55,7 @@ func (p parts) checkJoin(joining guard.Set, policies *rpc.Policies) error {
 	if len(joining) == 0 {
 		return nil
 	}
-	own, err := p.guards()
+	own, err := p.accessSettings()
 	if err != nil {
 		return err
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// quorumGuard keeps the StatefulSet controller from replacing a ready voter while another of this
+// quorumCheck keeps the StatefulSet controller from replacing a ready voter while another of this
 // cluster is not ready. The API server evaluates the policy once for each core pod, as params.
-func (c *cluster) quorumGuard() []object {
+func (c *cluster) quorumCheck() []object {
 	voters := slices.DeleteFunc(c.fleet.Nodes(), func(n spec.Node) bool { return !n.Votes })
 	if c.spec.Voters < 2 || len(voters) < quorum.MinVoters {
 		return nil

@@ -23,9 +23,9 @@ func (s *laneSet) reroute(old, state *rpc.ControlState) {
 
 	s.core.state.Store(state)
 	now := time.Now()
-	if reshards, ok := newReshards(old, state); ok {
-		for _, reshard := range reshards {
-			s.applyReshard(reshard, now)
+	if splits, ok := newSplits(old, state); ok {
+		for _, split := range splits {
+			s.applySplit(split, now)
 		}
 	} else {
 		s.redistribute(state, now)
@@ -45,9 +45,9 @@ func (s *laneSet) reroute(old, state *rpc.ControlState) {
 	s.signal()
 }
 
-// newReshards returns the reshards that state has in addition to old. ok is false if its routes do not
+// newSplits returns the splits that state has in addition to old. ok is false if its routes do not
 // continue those of old, which happens when a cluster is restored from older data, or a shard is recovered.
-func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
+func newSplits(old, state *rpc.ControlState) (splits []*rpc.Cut, ok bool) {
 	prev, next := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
 	if len(next) < len(prev) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) {
 		return nil, false
@@ -58,34 +58,36 @@ func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 		return nil, false
 	}
 
-	// The same cluster only appends reshards. If the cluster's id has changed, the earlier ones must be compared.
+	// The same cluster only appends splits. If the cluster's id has changed, the earlier ones must be compared.
 	same := func(a, b *rpc.Cut) bool { return proto.Equal(a, b) }
 	continues := old.GetCluster() == state.GetCluster() || slices.EqualFunc(prev, next[:len(prev)], same)
 	return added, continues
 }
 
-// applyReshard carries out one reshard. Caller holds the locks of reroute.
-func (s *laneSet) applyReshard(reshard *rpc.Cut, now time.Time) {
-	from := s.byShard[reshard.GetFrom()]
+// applySplit carries out one split, or one reassignment of room names to an existing shard. Caller holds
+// the locks of reroute.
+func (s *laneSet) applySplit(split *rpc.Cut, now time.Time) {
+	from := s.byShard[split.GetFrom()]
 	if from == nil {
 		return // the shard knows nothing of this edge
 	}
 
-	from.restart(s.lease(), now) // the reshard has ended its generation
-	if reshard.GetSplit() {
+	from.restart(s.lease(), now) // the split has ended its generation
+	createsShard := split.GetSplit()
+	if createsShard {
 		// The new shard has inherited this edge's members, so it needs a lane even if nothing is to be sent.
-		child := from.child(reshard.GetTo(), now)
+		child := from.child(split.GetTo(), now)
 		s.byShard[child.shard] = child
 		child.restart(s.lease(), now)
-		from.transferRooms(child, reshard.Moves, inheritsReactionCount)
+		from.transferRooms(child, split.Moves, inheritsReactionCount)
 		return
 	}
 
-	// A handover moves only names for which the old shard stored nothing. If this edge has members in such a room,
+	// A reassignment moves only names for which the old shard stored nothing. If this edge has members in such a room,
 	// core does not know them, perhaps because the lease had expired. So they are sent again.
-	from.transferRooms(s.lane(reshard.GetTo(), now), reshard.Moves, ownReactionCount)
+	from.transferRooms(s.lane(split.GetTo(), now), split.Moves, ownReactionCount)
 	for name, rr := range s.roster.rooms {
-		if shard, _ := s.core.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
+		if shard, _ := s.core.shard(name); shard != split.GetFrom() && split.Moves(name) {
 			rr.markAllForResend()
 		}
 	}

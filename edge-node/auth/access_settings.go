@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
-// Guards describes which tokens are accepted, apart from their keys.
-func (c Config) Guards() guard.Set {
+// AccessSettings describes which tokens are accepted, apart from their keys.
+func (c Config) AccessSettings() guard.Set {
 	values := map[string][]string{guard.Issuers: nil, guard.Audience: nil, guard.ClientIDs: nil, guard.Prefix: nil, guard.KeySetURL: nil}
 	for _, issuer := range c.all() {
 		add := func(setting string, ofIssuer ...string) {
