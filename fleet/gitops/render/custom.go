@@ -23,36 +23,40 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// An addition has the user's patches and objects, either for the whole fleet or for one cluster.
-type addition struct {
+// A customisation has the user's patches and objects, either for the whole fleet or for one cluster.
+type customisation struct {
 	spec.Custom
-	prefix string // begins their keys in the fleet file, such as "regions[0].clusters[0]."; empty for the fleet
+	keyPrefix string // begins their keys in the fleet file, such as "regions[0].clusters[0]."; empty for the fleet
 }
 
-func (c *cluster) additions() []addition {
-	return []addition{{c.fleet.Custom, ""}, {c.spec.Custom, c.spec.Key + "."}}
+// customisations returns those that apply to this cluster: first the fleet's, and then its own.
+func (c *cluster) customisations() []customisation {
+	return []customisation{
+		{Custom: c.fleet.Custom},
+		{Custom: c.spec.Custom, keyPrefix: c.spec.Key + "."},
+	}
 }
 
 func parseObjects(stream []byte) (resmap.ResMap, error) {
 	return resmap.NewFactory(provider.NewDefaultDepProvider().GetResourceFactory()).NewResMapFromBytes(stream)
 }
 
-// extra writes the part with the user's objects. No other part waits for it, because these objects
+// writeUserObjects writes the part "extra", which has the user's objects. No other part waits for it, because these objects
 // may in turn wait for the others, as an Ingress does.
-func (c *cluster) extra() (component, error) {
+func (c *cluster) writeUserObjects() (component, error) {
 	var objects []object
-	for _, a := range c.additions() {
-		for i, o := range a.Objects {
-			o, err := c.userObject(o)
+	for _, custom := range c.customisations() {
+		for i, given := range custom.Objects {
+			prepared, err := c.prepareUserObject(given)
 			if err != nil {
-				return component{}, c.fleet.Errorf(fmt.Sprintf("%sobjects[%d]", a.prefix, i), "%v", err)
+				return component{}, c.fleet.Errorf(fmt.Sprintf("%sobjects[%d]", custom.keyPrefix, i), "%v", err)
 			}
-			objects = append(objects, o)
+			objects = append(objects, prepared)
 		}
 	}
 
-	p := component{name: "extra", after: []string{"base"}}
-	return p, c.write(p, appendObjects(nil, objects))
+	part := component{name: "extra", after: []string{"base"}}
+	return part, c.write(part, appendObjects(nil, objects))
 }
 
 // PruneAnnotation keeps Flux from deleting an object, if it is "disabled".
@@ -63,8 +67,9 @@ func StoresData(kind string) bool {
 	return slices.Contains([]string{"Namespace", "PersistentVolumeClaim", "PersistentVolume", "VolumeSnapshot", "VolumeSnapshotContent"}, kind)
 }
 
-// userObject checks an object of the user. Without a namespace, it gets the fleet's.
-func (c *cluster) userObject(o object) (object, error) {
+// prepareUserObject checks an object of the user, and fills in its defaults: the fleet's namespace and, if it stores
+// data, protection from pruning.
+func (c *cluster) prepareUserObject(o object) (object, error) {
 	parsed, err := parseObjects(text(o))
 	if err != nil {
 		return nil, err
@@ -79,34 +84,35 @@ func (c *cluster) userObject(o object) (object, error) {
 		o = spec.Merge(o, object{"metadata": object{"namespace": c.fleet.Namespace}})
 	}
 
-	if slices.ContainsFunc(c.ids, id.Equals) {
+	if slices.ContainsFunc(c.renderedIDs, id.Equals) {
 		return nil, fmt.Errorf("there is already a %s %s: choose another name, or change that one with a patch", id.Kind, id.Name)
 	}
-	c.ids = append(c.ids, id)
+	c.renderedIDs = append(c.renderedIDs, id)
 
 	if StoresData(id.Kind) {
 		o = spec.Merge(object{"metadata": object{"annotations": object{PruneAnnotation: "disabled"}}}, o)
 	}
-	return o, checkFields(parsed)
+	return o, checkKnownKinds(parsed)
 }
 
-// applyPatches applies the fleet's patches to a YAML stream, and then the cluster's. It leaves out those that are not wanted.
-func (c *cluster) applyPatches(stream []byte, wanted func(key string, p spec.Patch) bool) ([]byte, error) {
-	for _, a := range c.additions() {
-		for i, p := range a.Patches {
-			key := fmt.Sprintf("%spatches[%d]", a.prefix, i)
-			if !wanted(key, p) {
+// applyPatches applies the fleet's patches to a YAML stream, and then the cluster's. It skips those for which
+// shouldApply returns false.
+func (c *cluster) applyPatches(stream []byte, shouldApply func(key string, p spec.Patch) bool) ([]byte, error) {
+	for _, custom := range c.customisations() {
+		for i, p := range custom.Patches {
+			key := fmt.Sprintf("%spatches[%d]", custom.keyPrefix, i)
+			if !shouldApply(key, p) {
 				continue
 			}
 
-			changed, matched, err := applyPatch(stream, p)
+			patched, matched, err := applyPatch(stream, p)
 			if err != nil {
 				return nil, c.fleet.Errorf(key, "%v", err)
 			}
-			stream = changed
-			c.patched[key] = matched || c.patched[key]
+			stream = patched
+			c.patchMatchedInFleet[key] = matched || c.patchMatchedInFleet[key]
 			if matched {
-				c.matched = append(c.matched, key)
+				c.matchedPatchKeys = append(c.matchedPatchKeys, key)
 			}
 		}
 	}
@@ -122,7 +128,8 @@ var (
 // patchFlux applies the patches that are meant for Flux: they name one of its kinds or controllers, and select
 // nothing else in the cluster. A patch of all Deployments, or of the user's own Kustomization, leaves Flux alone.
 func (c *cluster) patchFlux(dir string) (err error) {
-	matchedParts := slices.Clone(c.matched)
+	// The parts are rendered first, so these are the patches that select something other than Flux.
+	usedByParts := slices.Clone(c.matchedPatchKeys)
 	for _, name := range []string{"flux-system/gotk-components.yaml", "flux-system/gotk-sync.yaml", "barrage.yaml"} {
 		file := path.Join(dir, name)
 		if c.files[file] == nil {
@@ -130,12 +137,12 @@ func (c *cluster) patchFlux(dir string) (err error) {
 		}
 
 		c.files[file], err = c.applyPatches(c.files[file], func(key string, p spec.Patch) bool {
-			_, target, _ := readPatch(p) // the parts have reported any mistake
-			namesFlux := slices.Contains(fluxKinds, target.Kind)
+			_, target, _ := parsePatch(p) // the parts have reported any mistake
+			targetsFlux := slices.Contains(fluxKinds, target.Kind)
 			if path.Base(name) == "gotk-components.yaml" {
-				namesFlux = slices.Contains(fluxControllers, target.Name)
+				targetsFlux = slices.Contains(fluxControllers, target.Name)
 			}
-			return namesFlux && !slices.Contains(matchedParts, key)
+			return targetsFlux && !slices.Contains(usedByParts, key)
 		})
 		if err != nil {
 			return err
@@ -144,8 +151,9 @@ func (c *cluster) patchFlux(dir string) (err error) {
 	return nil
 }
 
-func applyPatch(stream []byte, p spec.Patch) (changed []byte, matched bool, err error) {
-	body, target, err := readPatch(p)
+// applyPatch applies one patch to a YAML stream. matched reports whether the patch selects any of its objects.
+func applyPatch(stream []byte, p spec.Patch) (patched []byte, matched bool, err error) {
+	body, target, err := parsePatch(p)
 	if err != nil {
 		return nil, false, err
 	}
@@ -158,58 +166,61 @@ func applyPatch(stream []byte, p spec.Patch) (changed []byte, matched bool, err 
 		return stream, false, err
 	}
 
-	mem := filesys.MakeFsInMemory()
+	memoryFS := filesys.MakeFsInMemory()
 	kustomization := kustomizeFile("objects.yaml")
 	kustomization["patches"] = list{object{"patch": string(text(body)), "target": target}}
-	if err := mem.WriteFile(workDir+"/objects.yaml", stream); err != nil {
+	if err := memoryFS.WriteFile(workDir+"/objects.yaml", stream); err != nil {
 		return nil, false, err
 	}
-	if objects, err = kustomize(mem, kustomization); err != nil {
+	if objects, err = kustomize(memoryFS, kustomization); err != nil {
 		return nil, false, err
 	}
 
-	changed, err = objects.AsYaml()
-	return changed, true, errors.Join(err, checkFields(objects))
+	patched, err = objects.AsYaml()
+	return patched, true, errors.Join(err, checkKnownKinds(objects))
 }
 
-// readPatch returns a patch and its target as Kustomize wants them.
-func readPatch(p spec.Patch) (body any, target types.Selector, err error) {
+// parsePatch returns the body of a patch, and a selector of its target, as Kustomize wants them.
+func parsePatch(p spec.Patch) (body any, selector types.Selector, err error) {
 	body = p.Patch
-	selected := p.Target
+	target := p.Target
 
 	// A patch may be given as text.
 	if s, ok := body.(string); ok {
 		if regexp.MustCompile(`\S\s*\n---\s+\S`).MatchString(s) {
-			return nil, target, errors.New("the patch has several YAML documents: make one patch of each")
+			return nil, selector, errors.New("the patch has several YAML documents: make one patch of each")
 		}
 		body = nil
 		if err := yaml.UnmarshalStrict([]byte(s), &body); err != nil {
-			return nil, target, err
+			return nil, selector, err
 		}
 	}
 
 	// A list is a JSON Patch. An object is a strategic merge patch, which can name its own target.
-	switch merge := body.(type) {
+	switch fields := body.(type) {
 	case list:
 	case object:
-		if selected == (spec.Target{}) {
-			selected.Kind, _ = merge["kind"].(string)
-			selected.Name, _ = lookUp(merge, "metadata.name").(string)
+		if target == (spec.Target{}) {
+			target.Kind, _ = fields["kind"].(string)
+			target.Name, _ = lookUp(fields, "metadata.name").(string)
 		}
 		// Kustomize needs these fields, but takes them from the target.
-		body = spec.Merge(object{"apiVersion": "v1", "kind": "Any", "metadata": object{"name": "any"}}, merge)
+		body = spec.Merge(object{"apiVersion": "v1", "kind": "Any", "metadata": object{"name": "any"}}, fields)
 	default:
-		return nil, target, errors.New("patch: want the fields to change, or a list of JSON Patch operations")
+		return nil, selector, errors.New("patch: want the fields to change, or a list of JSON Patch operations")
 	}
 
-	if selected == (spec.Target{}) {
-		return nil, target, errors.New("target is missing: select objects, such as with target: {kind: Deployment, name: edge}")
+	if target == (spec.Target{}) {
+		return nil, selector, errors.New("target is missing: select objects, such as with target: {kind: Deployment, name: edge}")
 	}
-	return body, types.Selector{ResId: resid.ResId{Gvk: resid.Gvk{Group: selected.Group, Version: selected.Version, Kind: selected.Kind}, Name: selected.Name}, LabelSelector: selected.LabelSelector}, nil
+
+	kind := resid.Gvk{Group: target.Group, Version: target.Version, Kind: target.Kind}
+	selector = types.Selector{ResId: resid.ResId{Gvk: kind, Name: target.Name}, LabelSelector: target.LabelSelector}
+	return body, selector, nil
 }
 
-// checkFields finds misspelt fields in the most common kinds, before a cluster refuses them.
-func checkFields(objects resmap.ResMap) error {
+// checkKnownKinds finds misspelt fields in the most common kinds, before a cluster refuses them.
+func checkKnownKinds(objects resmap.ResMap) error {
 	for _, r := range objects.Resources() {
 		typed := map[string]any{
 			"apps/v1 Deployment": new(appsv1.Deployment), "apps/v1 StatefulSet": new(appsv1.StatefulSet),
@@ -223,7 +234,7 @@ func checkFields(objects resmap.ResMap) error {
 
 		fields, err := r.Map()
 		if err == nil {
-			err = checkObject(fields, typed)
+			err = checkAgainstType(fields, typed)
 		}
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", r.GetKind(), r.GetName(), err)
@@ -232,8 +243,8 @@ func checkFields(objects resmap.ResMap) error {
 	return nil
 }
 
-// checkObject decodes fields into typed, a pointer to a Kubernetes type, and refuses unknown fields.
-func checkObject(fields object, typed any) error {
+// checkAgainstType decodes fields into typed, a pointer to a Kubernetes type, and refuses unknown fields.
+func checkAgainstType(fields object, typed any) error {
 	raw, err := json.Marshal(fields)
 	if err != nil {
 		return err

@@ -41,7 +41,7 @@ func Render(f *spec.Fleet, components Components) (Files, error) {
 	patched := map[string]bool{}
 	for _, c := range clusters(f) {
 		c.files = files
-		c.patched = patched
+		c.patchMatchedInFleet = patched
 		if err := c.render(components); err != nil {
 			return nil, fmt.Errorf("render cluster %s: %w", c.spec.Name, err)
 		}
@@ -63,7 +63,7 @@ func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
 	quiet.Flux.Alerts = ""
 	quiet.Secrets.Decryption = ""
 
-	c := &cluster{fleet: &quiet, files: Files{}, patched: map[string]bool{}}
+	c := &cluster{fleet: &quiet, files: Files{}, patchMatchedInFleet: map[string]bool{}}
 	c.region, c.spec = f.Cluster(name)
 	if err := c.flux([]component{c.base()}, components.Usual); err != nil {
 		return nil, err
@@ -91,9 +91,9 @@ type cluster struct {
 	spec   *spec.Cluster
 	files  Files
 
-	patched map[string]bool // whether a patch of the user has matched an object, by its key
-	matched []string        // the keys of the patches that have matched in this cluster
-	ids     []resid.ResId   // of the objects rendered so far
+	patchMatchedInFleet map[string]bool // whether a patch of the user has matched an object, by its key
+	matchedPatchKeys    []string        // the keys of the patches that have matched in this cluster
+	renderedIDs         []resid.ResId   // of the objects rendered so far
 
 	holders     []holder         // the processes that have requested a certificate so far
 	directPorts map[string][]int // the ports without the mesh's TLS, by part
@@ -148,7 +148,7 @@ func (c *cluster) render(components Components) error {
 	}
 
 	if len(c.fleet.Objects)+len(c.spec.Objects) > 0 {
-		p, err := c.extra()
+		p, err := c.writeUserObjects()
 		if err != nil {
 			return err
 		}
@@ -251,7 +251,7 @@ func (c *cluster) build(p component) error {
 	if err != nil {
 		return err
 	}
-	c.ids = append(c.ids, built.ids...)
+	c.renderedIDs = append(c.renderedIDs, built.ids...)
 	return c.write(p, appendObjects([]byte(built.yaml), p.outside))
 }
 
