@@ -33,7 +33,8 @@ func (all Refusals) Error() string {
 
 // addf adds a refusal, unless it is already listed. format and args give its cause.
 func (all *Refusals) addf(key, remedy, format string, args ...any) {
-	if r := (Refusal{key, fmt.Sprintf(format, args...), remedy}); !slices.Contains(*all, r) {
+	r := Refusal{Key: key, Cause: fmt.Sprintf(format, args...), Remedy: remedy}
+	if !slices.Contains(*all, r) {
 		*all = append(*all, r)
 	}
 }
@@ -69,7 +70,11 @@ func ForRender(have Layout, f *spec.Fleet, files render.Files) (Refusals, error)
 	if added := want.without(have); len(added) > 0 {
 		all.addf("regions", remedy, "%s must join with empty volumes, and while no other node restarts", names(added))
 	}
-	if have.home() != want.home() && (want.home() != "" || f.Region(have.home()) != nil) {
+
+	homeChanges := have.home() != want.home()
+	hasNewHome := want.home() != ""
+	oldHomeStays := f.Region(have.home()) != nil
+	if homeChanges && (hasNewHome || oldHomeStays) {
 		all.addf("core.home", remedy, "core must be told its new home")
 	}
 	if len(growing(have, want)) > 0 {
@@ -85,9 +90,11 @@ func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
 		all.checkKeepsData(oldFolder, newFolder)
 
 		_, c := f.Cluster(name)
-		patched := newFolder.voters != c.Voters || newFolder.learners != c.Learner
-		if patched && (oldFolder == nil || !slices.Equal(oldFolder.nodes, newFolder.nodes)) {
-			all.addf("patches", "set the cluster's voters and learners instead", "a patch changes the core nodes of %s", name)
+		nodesPatched := newFolder.voters != c.Voters || newFolder.learners != c.Learner
+		nodesChange := oldFolder == nil || !slices.Equal(oldFolder.nodes, newFolder.nodes)
+		if nodesPatched && nodesChange {
+			const remedy = "set the cluster's voters and learners instead"
+			all.addf("patches", remedy, "a patch changes the core nodes of %s", name)
 			continue
 		}
 
@@ -138,8 +145,10 @@ func (all *Refusals) checkCreationKeys(have, want Layout, f *spec.Fleet, actual 
 			current = cmp.Or(have[name], have[sortedKeys(have)[0]]).fixed
 		}
 		all.checkUnchanged("core.shards", current["core.shards"], want[name].fixed["core.shards"])
+
 		// core.survive may change if the fleet file lists the default placement, because a rollout then updates that.
-		if !slices.ContainsFunc(f.Placements, func(p spec.Placement) bool { return p.Name == spec.DefaultPlacement }) {
+		isDefault := func(p spec.Placement) bool { return p.Name == spec.DefaultPlacement }
+		if !slices.ContainsFunc(f.Placements, isDefault) {
 			all.checkUnchanged("core.survive", current["core.survive"], want[name].fixed["core.survive"])
 		}
 	}
@@ -149,23 +158,35 @@ func (all *Refusals) checkCreationKeys(have, want Layout, f *spec.Fleet, actual 
 func (all *Refusals) checkAddresses(have, want Layout) {
 	const key = "regions.clusters.core"
 	for _, oldNode := range have.nodes() {
-		// newNode has no name if the node leaves. A node is Balanced if its address is that of a Service of its own.
 		newNode := want.node(oldNode.Name)
-		switch newFolder := want[oldNode.Cluster]; {
-		case newFolder != nil && len(newFolder.nodes) > 0 && newNode.Name == "" && newFolder.nodes[0].Balanced != oldNode.Balanced:
+		nodeLeaves := newNode.Name == ""
+
+		// A node is Balanced if its address is that of a Service of its own.
+		newFolder := want[oldNode.Cluster]
+		clusterKeepsNodes := newFolder != nil && len(newFolder.nodes) > 0
+		addressingChanges := clusterKeepsNodes && newFolder.nodes[0].Balanced != oldNode.Balanced
+
+		switch {
+		case nodeLeaves && addressingChanges:
 			all.addf(key, "use two rollouts", "%s changes its addresses and loses nodes", oldNode.Cluster)
-		case newNode.Name == "" || newNode.Address == oldNode.Address:
-			// The node leaves, or keeps its address.
+		case nodeLeaves || newNode.Address == oldNode.Address:
+			// No node moves to another address.
 		case oldNode.Balanced:
-			all.addf(key, "list the voters first, and keep each node's address; "+rules[key].remedy, "%s would move from %s to %s: %s", oldNode.Name, oldNode.Address, newNode.Address, rules[key].effect)
-		case !newNode.Balanced && len(have) > 1 && newFolder.fixed["namespace"] == have[oldNode.Cluster].fixed["namespace"]:
-			// The address is the pod's DNS name, and its namespace is the same. So the cluster's domain has changed.
-			all.checkUnchanged("regions.clusters.domain", oldNode.Address, newNode.Address)
+			remedy := "list the voters first, and keep each node's address; " + rules[key].remedy
+			all.addf(key, remedy, "%s would move from %s to %s: %s",
+				oldNode.Name, oldNode.Address, newNode.Address, rules[key].effect)
+		case !newNode.Balanced && len(have) > 1:
+			// The address is the pod's DNS name. If its namespace is the same, the cluster's domain has changed.
+			sameNamespace := newFolder.fixed["namespace"] == have[oldNode.Cluster].fixed["namespace"]
+			if sameNamespace {
+				all.checkUnchanged("regions.clusters.domain", oldNode.Address, newNode.Address)
+			}
 		}
 
-		for _, n := range want.without(have) {
-			if n.Address == oldNode.Address && newNode.Name == "" {
-				all.addf(key, "give it another address", "%s joins while %s still has the address %s", n.Name, oldNode.Name, n.Address)
+		for _, joining := range want.without(have) {
+			if nodeLeaves && joining.Address == oldNode.Address {
+				all.addf(key, "give it another address", "%s joins while %s still has the address %s",
+					joining.Name, oldNode.Name, joining.Address)
 			}
 		}
 	}
@@ -180,8 +201,9 @@ var immutableFields = map[string][]string{
 
 // checkImmutable refuses changes that Kubernetes would reject, or that would start a node without its data.
 func (all *Refusals) checkImmutable(oldFolder, newFolder *folder) {
-	if oldFolder.fixed["core.data"] != newFolder.fixed["core.data"] {
-		all.addf("patches", "remove the patch", "core nodes would start without their data in %s", oldFolder.fixed["core.data"])
+	dataDir := oldFolder.fixed["core.data"]
+	if newFolder.fixed["core.data"] != dataDir {
+		all.addf("patches", "remove the patch", "core nodes would start without their data in %s", dataDir)
 	}
 
 	for _, id := range sortedKeys(newFolder.objects) {
@@ -204,29 +226,43 @@ func (all *Refusals) checkImmutable(oldFolder, newFolder *folder) {
 		}
 
 		// Load balancers cannot change their class. Those of single core nodes are left to checkNodeServices.
-		if otherClass(oldFolder.objects[id], newFolder.objects[id]) && !slices.ContainsFunc(oldFolder.nodes, func(n spec.Node) bool { return n.Name == name }) {
-			all.addf("services", "drain the region, roll out type: ClusterIP, and then the new class", "Kubernetes refuses another class for %s", id)
+		classChanges := otherClass(oldFolder.objects[id], newFolder.objects[id])
+		isNodeService := slices.ContainsFunc(oldFolder.nodes, func(n spec.Node) bool { return n.Name == name })
+		if classChanges && !isNodeService {
+			const classRemedy = "drain the region, roll out type: ClusterIP, and then the new class"
+			all.addf("services", classRemedy, "Kubernetes refuses another class for %s", id)
 		}
+
 		if from, to := requestedBytes(oldSpec), requestedBytes(newSpec); to < from {
 			all.addf(id, remedy, "a volume cannot shrink from %s to %s", size(from), size(to))
 		}
 	}
 
 	if newFolder.storage < oldFolder.storage {
-		all.addf("core.storage", "keep the size, or "+newFleet, "volumes cannot shrink from %s to %s", size(oldFolder.storage), size(newFolder.storage))
+		all.addf("core.storage", "keep the size, or "+newFleet,
+			"volumes cannot shrink from %s to %s", size(oldFolder.storage), size(newFolder.storage))
 	}
 
-	// Compare the claim templates of each StatefulSet. The caller already refuses a change of the storage class.
+	all.checkClaimTemplates(oldFolder, newFolder)
+}
+
+// checkClaimTemplates refuses changes of a StatefulSet's claim templates, apart from their size.
+func (all *Refusals) checkClaimTemplates(oldFolder, newFolder *folder) {
+	if oldFolder.fixed["core.storage_class"] != newFolder.fixed["core.storage_class"] {
+		return // that is refused already, under its own key
+	}
+	sizeChanges := oldFolder.storage != newFolder.storage
+
 	for _, oldSet := range oldFolder.sets {
 		for _, newSet := range newFolder.sets {
-			newSet = newSet.DeepCopy()
-			oldClaims, newClaims := oldSet.Spec.VolumeClaimTemplates, newSet.Spec.VolumeClaimTemplates
-			if oldSet.Name != newSet.Name || oldFolder.fixed["core.storage_class"] != newFolder.fixed["core.storage_class"] {
+			if oldSet.Name != newSet.Name {
 				continue
 			}
+			oldClaims := oldSet.Spec.VolumeClaimTemplates
+			newClaims := newSet.DeepCopy().Spec.VolumeClaimTemplates
 
 			// A rollout can change the size, so that difference is ignored.
-			if oldFolder.storage != newFolder.storage && len(oldClaims) > 0 && len(newClaims) > 0 {
+			if sizeChanges && len(oldClaims) > 0 && len(newClaims) > 0 {
 				newClaims[0].Spec.Resources = oldClaims[0].Spec.Resources
 			}
 			if !reflect.DeepEqual(oldClaims, newClaims) {
@@ -239,14 +275,19 @@ func (all *Refusals) checkImmutable(oldFolder, newFolder *folder) {
 // checkKeepsData refuses files with which Flux or Kubernetes could delete data. oldFolder may be nil.
 func (all *Refusals) checkKeepsData(oldFolder, newFolder *folder) {
 	canLoseData := func(o object) bool {
+		pruneDisabled := text(o, "metadata", "annotations", render.PruneAnnotation) == "disabled"
+		mayBePruned := render.StoresData(text(o, "kind")) && !pruneDisabled
+
 		retention := at(o, "spec", "persistentVolumeClaimRetentionPolicy")
-		mayBePruned := render.StoresData(text(o, "kind")) && text(o, "metadata", "annotations", render.PruneAnnotation) != "disabled"
-		return mayBePruned || text(retention, "whenDeleted") == "Delete" || text(retention, "whenScaled") == "Delete"
+		deletesClaims := text(retention, "whenDeleted") == "Delete" || text(retention, "whenScaled") == "Delete"
+
+		return mayBePruned || deletesClaims
 	}
 
 	for _, id := range sortedKeys(newFolder.objects) {
 		if canLoseData(newFolder.objects[id]) {
-			all.addf("patches", "keep prune: disabled and the retention policy Retain", "the data of %s could be deleted", id)
+			const remedy = "keep prune: disabled and the retention policy Retain"
+			all.addf("patches", remedy, "the data of %s could be deleted", id)
 		}
 	}
 
@@ -254,31 +295,38 @@ func (all *Refusals) checkKeepsData(oldFolder, newFolder *folder) {
 		return
 	}
 	for _, id := range sortedKeys(oldFolder.objects) {
-		if canLoseData(oldFolder.objects[id]) && newFolder.objects[id] == nil {
-			all.addf("objects", "keep it for one more rollout, which protects it", "Flux would delete %s with its data", id)
+		isRemoved := newFolder.objects[id] == nil
+		if isRemoved && canLoseData(oldFolder.objects[id]) {
+			const remedy = "keep it for one more rollout, which protects it"
+			all.addf("objects", remedy, "Flux would delete %s with its data", id)
 		}
 	}
 }
 
 // checkRetainedClaim refuses a claim for backups that does not fit the one that the cluster has kept.
 func (all *Refusals) checkRetainedClaim(cluster string, old Claim, want object) {
+	const key = "backup.storage"
 	const remedy = "set backup.claim: backups instead of backup.storage to use it as it is, or " + ownClaim
 	wantedSize := requestedBytes(want["spec"])
 	class := text(want, "spec", "storageClassName")
 
 	switch {
 	case class != "" && class != old.Class:
-		all.addf("backup.storage", remedy, "%s still has the claim backups, whose class %q cannot become %q", cluster, old.Class, class)
+		all.addf(key, remedy, "%s still has the claim backups, whose class %q cannot become %q",
+			cluster, old.Class, class)
 	case wantedSize < old.Requested:
-		all.addf("backup.storage", remedy, "%s still has the claim backups, which cannot shrink from %s to %s", cluster, size(old.Requested), size(wantedSize))
+		all.addf(key, remedy, "%s still has the claim backups, which cannot shrink from %s to %s",
+			cluster, size(old.Requested), size(wantedSize))
 	case wantedSize > old.Requested && old.Fixed != "":
-		all.addf("backup.storage", remedy, "%s still has the claim backups, which cannot grow: %s", cluster, old.Fixed)
+		all.addf(key, remedy, "%s still has the claim backups, which cannot grow: %s", cluster, old.Fixed)
 	}
 }
 
 // growing returns the clusters that get larger disks.
 func growing(have, want Layout) []string {
-	return slices.DeleteFunc(sortedKeys(have), func(name string) bool { return want[name] == nil || want[name].storage <= have[name].storage })
+	return slices.DeleteFunc(sortedKeys(have), func(name string) bool {
+		return want[name] == nil || want[name].storage <= have[name].storage
+	})
 }
 
 func requestedBytes(claimSpec any) int64 {
