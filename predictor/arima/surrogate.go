@@ -8,6 +8,19 @@ import "math"
 // It is Whittle's approximation: it combines the autocovariances of the
 // series, which are computed once, with the inverse autocovariances of the model. So the
 // cost of an evaluation does not depend on the number of samples.
+//
+// For example, take the series 2, 1, -1, -2, and the model w[t] = 0.5 w[t-1] + e[t]. The direct way to its sum of
+// squared errors visits every sample. With zeros before and after the series, the errors are 2, 0, -1.5, -1.5 and 1,
+// and their squares add up to 9.5. The surrogate gets the same sum from one product for each lag:
+//
+//	lag   series: sum of w[t] w[t+lag]   model: inverse autocovariance   product
+//	0     4 + 1 + 1 + 4 = 10             1 + 0.5² = 1.25                 12.5
+//	±1    2 - 1 + 2 = 3                  -0.5                            -1.5, twice
+//
+// To try the coefficient 0.3, only the model's column changes, to 1.09 and -0.3. That gives 9.1, a better fit.
+//
+// The zeros around the series are what makes this an approximation, and they matter less the longer the series is.
+// With MA terms, the model's column never reaches 0, so it is truncated after whittleLags.
 type surrogate struct {
 	*polys
 	n     int
@@ -85,7 +98,7 @@ func (q *surrogate) whittle() float64 {
 
 	inv[0] = variance
 	errorVariance := variance
-	for k := 1; k <= nq && k < len(inv); k++ { // c holds the partial autocorrelations; rebuild the predictors
+	for k := 1; k <= nq && k < len(inv); k++ { // c contains the partial autocorrelations; rebuild the predictors
 		r := c[k-1]
 		s := r * errorVariance
 		for i := range k - 1 {
