@@ -3,41 +3,41 @@ package edgenode
 import (
 	"errors"
 
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 )
 
 // AccessSettings describes who an edge with this configuration would admit, and what it would check. It reads the key
 // files, except those in shared. Those are the same on all edges, and need not exist yet.
-func (c Config) AccessSettings(shared ...string) (guard.Set, error) {
+func (c Config) AccessSettings(shared ...string) (access.Set, error) {
 	tokenKeys, tokenErr := c.Auth.Fingerprints(shared)
 	filterKeys, filterErr := c.Filter.Fingerprints(shared)
 	return c.accessSettings(tokenKeys, filterKeys), errors.Join(tokenErr, filterErr)
 }
 
 // accessSettings describes the running edge, with the keys that it has loaded.
-func (e *Edge) accessSettings() guard.Set {
+func (e *Edge) accessSettings() access.Set {
 	fromFiles, fetched := e.verifier.Fingerprints()
 	set := e.cfg.accessSettings(fromFiles, e.rules.Fingerprints())
 	if len(fetched) > 0 {
-		set.Put(guard.FetchedKeys, fetched...)
+		set.Put(access.FetchedKeys, fetched...)
 	}
 	return set
 }
 
-func (c Config) accessSettings(tokenKeys, filterKeys []string) guard.Set {
+func (c Config) accessSettings(tokenKeys, filterKeys []string) access.Set {
 	set := c.Auth.AccessSettings()
-	set.Put(guard.DiffersIn, c.DiffersIn...)
-	set.Put(guard.TokenKeys, tokenKeys...)
-	set.PutPresent(guard.Anonymous, c.Anonymous)
-	set.Put(guard.Origins, c.Listen.Origins...)
-	set.PutPresent(guard.RequireOrigin, c.Listen.RequireOrigin)
+	set.Put(access.DiffersIn, c.DiffersIn...)
+	set.Put(access.TokenKeys, tokenKeys...)
+	set.PutPresent(access.Anonymous, c.Anonymous)
+	set.Put(access.Origins, c.Listen.Origins...)
+	set.PutPresent(access.RequireOrigin, c.Listen.RequireOrigin)
 
-	set.Put(guard.FilterKeys, filterKeys...)
-	set.PutPresent(guard.Hook, c.Filter.Hook.Address != "")
+	set.Put(access.FilterKeys, filterKeys...)
+	set.PutPresent(access.Hook, c.Filter.Hook.Address != "")
 
-	set.PutPresent(guard.Admission, c.Admission.Address != "")
+	set.PutPresent(access.Admission, c.Admission.Address != "")
 	if c.Admission.Address != "" {
-		set.Put(guard.AdmissionConnect, c.Admission.Connect)
+		set.Put(access.AdmissionConnect, c.Admission.Connect)
 	}
 	return set
 }

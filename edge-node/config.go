@@ -17,7 +17,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/edge-node/tracks"
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
@@ -168,7 +168,7 @@ func (c Config) Validate() error {
 		bad("limits.track_cache %d: use a number of bytes, or 0 for the default", c.Limits.TrackCache)
 	}
 
-	errs = append(errs, guard.CheckDiffersIn(c.DiffersIn))
+	errs = append(errs, access.CheckDiffersIn(c.DiffersIn))
 	errs = append(errs, c.Listen.validate()...)
 
 	// Without an HTTP listener, a proxy can pass on the client's address only with the PROXY protocol over raw TCP.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 )
@@ -12,7 +12,7 @@ import (
 // reportProblems tells core what needs an operator, and what this edge enforces, until ctx ends. embedder is
 // Options.Problems.
 func (e *Edge) reportProblems(ctx context.Context, monitor *watch.Monitor, embedder func() map[string]error) {
-	var history guard.History
+	var history access.History
 	monitor.Run(ctx, func(ctx context.Context) {
 		now := time.Now()
 		all := problem.CertificateExpires.FromErrors(e.secure.CheckExpiry(now), e.listeners.cert.CheckExpiry(now))

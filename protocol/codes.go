@@ -183,7 +183,7 @@ func Codes() []Code {
 	return list
 }
 
-// The values of Connect.IfCutOff, which tells an edge that is cut off from core whether to close with CloseCutOff.
+// The values of Connect.IfCutOff, which tells an edge that is disconnected from core whether to close with CloseCutOff.
 const (
 	RefuseIfCutOff = "refuse" // the client has another connection
 	AcceptIfCutOff = "accept" // the client has no connection

@@ -9,7 +9,7 @@ import (
 )
 
 // maxDepth bounds how deep a frame nests. The schema needs four levels (frame,
-// joined, messages, message); the rest is room for fields of later versions.
+// joined, messages, message); the rest is space for fields of later versions.
 const maxDepth = 16
 
 var (
@@ -19,7 +19,7 @@ var (
 
 // DecodeClient reads a frame from a client, without its length or newline. An error is
 // TooLarge, Malformed, or Unsupported for a command of a later version. If a frame is
-// returned together with the error, only this command is invalid: the frame holds the
+// returned together with the error, only this command is invalid: the frame contains the
 // command's id and, for a publish, its room and order. If no frame is returned, nothing
 // that was received can be trusted. Unknown fields are ignored.
 func DecodeClient(enc Encoding, frame []byte) (*wire.ClientFrame, error) {
@@ -35,7 +35,7 @@ func DecodeClient(enc Encoding, frame []byte) (*wire.ClientFrame, error) {
 	f := new(wire.ClientFrame)
 	if wellFormed, err := decode(enc, frame, f); err != nil {
 		if wellFormed {
-			return remains(enc, frame), err
+			return decodePartially(enc, frame), err
 		}
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func AppendFrame(dst, payload []byte) []byte {
 }
 
 // NextFrame splits the first frame off a byte stream. frame and rest are parts of buf. If
-// buf holds only the beginning of a frame, frame is nil and rest is buf: read more. Empty
+// buf contains only the beginning of a frame, frame is nil and rest is buf: read more. Empty
 // frames, lengths that are not minimal uvarints and lengths above limit are refused as
 // soon as the length can be read, so that no memory is reserved for a frame before its
 // bytes arrive.

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata from goldenFrames")
 
-// A golden is a frame as it is sent: testdata/<side>_<name>.hex holds the binary form
+// A golden is a frame as it is sent: testdata/<side>_<name>.hex contains the binary form
 // with its length, .json the JSON form with its newline.
 type golden struct {
 	name  string

@@ -205,9 +205,10 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 		dst = append(dst, `,"moderator":true`...)
 	}
 
-	// So far, body still begins with the facts (back_end and profile). They must be split off to find its last field.
-	dst, ok = appendFactsJSON(dst, body)
-	_, _, body, _ = consumeTokenFields(body)
+	// So far, body still begins with the sender attributes (back_end and profile). They must be split off to find its
+	// last field.
+	dst, ok = appendSenderAttributesJSON(dst, body)
+	_, _, body, _ = consumeSenderAttributes(body)
 	dst = appendDanmakuJSON(dst, body)
 	if replyTo := ReplyToOf(body); replyTo != 0 {
 		dst = append(dst, `,"reply_to":`...)

@@ -8,8 +8,8 @@ import "time"
 // Limits of the protocol, each with its unit and reason. Operators may lower some of them
 // in the edge's configuration, but none can be raised above these values.
 const (
-	// MaxClientFrame bounds a frame from a client, in bytes. It holds one message of
-	// MaxMessage with room for names and a token, and limits the memory that an
+	// MaxClientFrame bounds a frame from a client, in bytes. It fits one message of
+	// MaxMessage with space for names and a token, and limits the memory that an
 	// unauthenticated client can use.
 	MaxClientFrame = 64 << 10
 	// MaxServerFrame bounds a frame to a client, in bytes. A batch, a history

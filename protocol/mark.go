@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 )
 
-// A record is an encoded message. It holds, in this order: seq, time, mark, token fields and body. The token fields are
-// back_end and profile, which the edge takes from the sender's token.
+// A record is an encoded message. It contains, in this order: seq, time, mark, sender attributes and body. The
+// attributes are back_end and profile, which the edge takes from the sender's token.
 //
-// A record's mark holds what moderation adds to a message: fields 8 to 13 and 18 of
+// A record's mark contains what moderation adds to a message: fields 8 to 13 and 18 of
 // barrage.v1.Message. It is stored between time and body, so it can be read without parsing
 // the body. A plain record has no mark and uses no bytes for it.
 
@@ -94,7 +94,7 @@ func (m *RecordMark) append(dst []byte) []byte {
 }
 
 // consumeMark reads the mark from b, which is a message without its seq and time. It also returns what follows the mark:
-// the token fields and the body. ok is false if the mark is damaged.
+// the sender attributes and the body. ok is false if the mark is damaged.
 func consumeMark(b []byte) (mark RecordMark, afterMark []byte, ok bool) {
 	if len(b) > 0 && b[0] == retractsTag {
 		v, n := binary.Uvarint(b[1:])
@@ -263,13 +263,13 @@ func AppendUnmarked(dst, record []byte) ([]byte, error) {
 	return AppendMarkedRecord(dst, r.seq, r.timeMS, r.mark, r.rest), nil
 }
 
-// opened holds the parts of a record.
+// opened contains the parts of a record.
 type opened struct {
 	seq    uint64
 	timeMS int64
 	mark   RecordMark
 	body   []byte
-	rest   []byte // everything after the mark: the token fields and the body
+	rest   []byte // everything after the mark: the sender attributes and the body
 }
 
 // openRecord splits one whole record into its parts.
@@ -283,7 +283,7 @@ func openRecord(record []byte) (r opened, ok bool) {
 		return opened{}, false
 	}
 	mark, rest, ok := consumeMark(afterTime)
-	_, _, body, tokenFieldsOK := consumeTokenFields(rest)
+	_, _, body, tokenFieldsOK := consumeSenderAttributes(rest)
 	return opened{seq, timeMS, mark, body, rest}, ok && tokenFieldsOK
 }
 

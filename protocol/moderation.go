@@ -112,7 +112,8 @@ func CheckReason(reason string) error {
 	return nil
 }
 
-// CheckModerate checks a moderator's action. An error is BadArgument.
+// CheckModerate checks the arguments of a single action. It knows neither the option purge nor the items of the
+// review queue, so to check a command, call [CheckModerateCommand] instead. An error is BadArgument.
 func CheckModerate(action, user string, seq, durationMS uint64, reason string) error {
 	if err := CheckReason(reason); err != nil {
 		return err
@@ -159,9 +160,11 @@ func maxDurationMS(a actions.Action) uint64 {
 	}
 }
 
-// CheckModeration is CheckModerate for a command with the option purge, which also
-// removes everything that the user has written. Only a mute or ban may have this option. Its seq
-// may then name the message that made the moderator act.
+// CheckModeration checks the arguments of an action together with the option purge. It does not know the items of
+// the review queue, so to check a command, call [CheckModerateCommand] instead. An error is BadArgument.
+//
+// Without purge, it is the same as [CheckModerate]. The option also removes everything that the user has written.
+// Only a mute or ban may have it. Its seq may then name the message that made the moderator act.
 func CheckModeration(action, user string, purge bool, seq, durationMS uint64, reason string) error {
 	if !purge {
 		return CheckModerate(action, user, seq, durationMS, reason)
@@ -178,8 +181,13 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 	return CheckModerate(action, user, 0, durationMS, reason)
 }
 
-// CheckModerateCommand is CheckModeration for a whole command, which may name an item of the
-// review queue in place of a seq.
+// CheckModerateCommand checks a client's moderate command, except for its room. Call this function unless you have only
+// loose arguments: it makes every check of the other two. An error is BadArgument.
+//
+//	function              checks
+//	CheckModerate         the action, user, seq, duration and reason
+//	CheckModeration       those, and the option purge
+//	CheckModerateCommand  those, and the item of the review queue that a command may name in place of a seq
 func CheckModerateCommand(m *wire.Moderate) error {
 	seq := m.GetSeq()
 	a, _ := actions.Lookup(m.GetAction())

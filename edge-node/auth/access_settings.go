@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
 // AccessSettings describes which tokens are accepted, apart from their keys.
-func (c Config) AccessSettings() guard.Set {
-	values := map[string][]string{guard.Issuers: nil, guard.Audience: nil, guard.ClientIDs: nil, guard.Prefix: nil, guard.KeySetURL: nil}
+func (c Config) AccessSettings() access.Set {
+	values := map[string][]string{access.Issuers: nil, access.Audience: nil, access.ClientIDs: nil, access.Prefix: nil, access.KeySetURL: nil}
 	for _, issuer := range c.all() {
 		add := func(setting string, ofIssuer ...string) {
 			for _, value := range ofIssuer {
@@ -24,23 +24,23 @@ func (c Config) AccessSettings() guard.Set {
 		}
 
 		if issuer.Issuer != "" {
-			values[guard.Issuers] = append(values[guard.Issuers], issuer.Issuer)
+			values[access.Issuers] = append(values[access.Issuers], issuer.Issuer)
 		}
-		add(guard.Audience, issuer.Audience...)
-		add(guard.ClientIDs, issuer.ClientIDs...)
+		add(access.Audience, issuer.Audience...)
+		add(access.ClientIDs, issuer.ClientIDs...)
 		if issuer.Prefix != "" {
-			add(guard.Prefix, issuer.Prefix)
+			add(access.Prefix, issuer.Prefix)
 		}
 		if issuer.JWKSURL != "" {
-			add(guard.KeySetURL, guard.Present)
+			add(access.KeySetURL, access.Present)
 		}
 	}
 
-	set := guard.Set{}
+	set := access.Set{}
 	for setting := range values {
 		set.Put(setting, values[setting]...)
 	}
-	set.PutPresent(guard.AllowNoExpiry, c.AllowNoExpiry)
+	set.PutPresent(access.AllowNoExpiry, c.AllowNoExpiry)
 	return set
 }
 

@@ -292,7 +292,7 @@ func TestHostileProviders(t *testing.T) {
 		"wrong curve": serve([]byte(`{"keys":[{"kty":"EC","crv":"P-256","x":"AAAA","y":"AAAA"}]}`)),
 	} {
 		p := newProvider(t, response)
-		f, err := keys.NewGuarded(p.URL, nil, nil)
+		f, err := keys.NewCheckedRemote(p.URL, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -58,7 +58,7 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.client = outbound.NewClient(outbound.Options{
 		Network:                network,
-		Guard:                  checkAddress,
+		CheckAddress:           checkAddress,
 		HTTP2:                  true,
 		PingTimeout:            MaxDeadline,
 		DialTimeout:            MaxDeadline,

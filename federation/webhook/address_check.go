@@ -30,7 +30,7 @@ var (
 	sixToFour  = netip.MustParsePrefix("2002::/16")
 )
 
-// check refuses an address that webhooks must not reach. It is an outbound.Guard.
+// check refuses an address that webhooks must not reach. It is an outbound.AddressCheck.
 func (c *addressCheck) check(ip netip.Addr, encrypted bool) error {
 	ip = innermost(ip)
 	refuse := func(why string) error { return fmt.Errorf("%w: %s is %s", errAddressRefused, ip, why) }

@@ -49,7 +49,7 @@ type Event struct {
 	User      string          `json:"user,omitempty" doc:"user whom the event is about"`
 	Name      string          `json:"name,omitempty" doc:"display name of that user"`
 	Members   *uint64         `json:"members,omitempty" doc:"number of sessions in the room"`
-	Message   json.RawMessage `json:"message,omitempty" holds:"message" doc:"the message, as clients receive it in JSON"`
+	Message   json.RawMessage `json:"message,omitempty" contains:"message" doc:"the message, as clients receive it in JSON"`
 	Action    string          `json:"action,omitempty" enum:"sanction" doc:"of a sanction: mute or ban"`
 	Until     *time.Time      `json:"until,omitempty" doc:"end of a sanction; absent: until it is lifted"`
 	By        string          `json:"by,omitempty" doc:"moderator who did it, or operator; of message.reported: who reported it"`

@@ -38,7 +38,7 @@ type poster struct{ client *http.Client }
 func clientOptions(cfg Config) outbound.Options {
 	return outbound.Options{
 		Network:                cfg.Network,
-		Guard:                  newAddressCheck(cfg).check,
+		CheckAddress:           newAddressCheck(cfg).check,
 		HTTP2:                  true,
 		PingTimeout:            postTimeout,
 		Timeout:                postTimeout,

@@ -8,12 +8,12 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/stack"
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // secretOf names the setting that a service needs besides its address.
-var secretOf = map[string]string{guard.Hook: "filter.hook.secret", guard.Admission: "admission.secret"}
+var secretOf = map[string]string{access.Hook: "filter.hook.secret", access.Admission: "admission.secret"}
 
 // clusterKeys returns the files with public keys that a machine gets from its cluster.
 func (p parts) clusterKeys() []string {
@@ -21,12 +21,12 @@ func (p parts) clusterKeys() []string {
 }
 
 // accessSettings describes the machine's edge. It needs none of the cluster's keys, so it works before a join.
-func (p parts) accessSettings() (guard.Set, error) {
+func (p parts) accessSettings() (access.Set, error) {
 	return p.edge("").AccessSettings(p.clusterKeys()...)
 }
 
 // recogniseCopies describes the keys from a copy of a file of clusterKeys as accessSettings describes that file itself.
-func (p parts) recogniseCopies(sets ...guard.Set) error {
+func (p parts) recogniseCopies(sets ...access.Set) error {
 	withDefaults := parts{cfg: Default(), m: p.m}
 	cluster, err := withDefaults.edge("").AccessSettings()
 	if err != nil {
@@ -35,23 +35,23 @@ func (p parts) recogniseCopies(sets ...guard.Set) error {
 
 	for _, set := range sets {
 		var tokenKeys []string
-		for _, key := range set[guard.TokenKeys] {
-			if slices.Contains(cluster[guard.TokenKeys], key) {
+		for _, key := range set[access.TokenKeys] {
+			if slices.Contains(cluster[access.TokenKeys], key) {
 				key = tokensPublic
 			}
 			tokenKeys = append(tokenKeys, key)
 		}
-		set.Put(guard.TokenKeys, tokenKeys...)
+		set.Put(access.TokenKeys, tokenKeys...)
 
-		isClusterKey := func(key string) bool { return slices.Contains(cluster[guard.FilterKeys], key) }
-		set.Put(guard.FilterKeys, slices.DeleteFunc(set[guard.FilterKeys], isClusterKey)...)
+		isClusterKey := func(key string) bool { return slices.Contains(cluster[access.FilterKeys], key) }
+		set.Put(access.FilterKeys, slices.DeleteFunc(set[access.FilterKeys], isClusterKey)...)
 	}
 	return nil
 }
 
 // checkJoin rejects a machine that would let through what this one stops, or that cannot enforce a policy.
 // A stricter machine may join, because that can be the first step of a change.
-func (p parts) checkJoin(joining guard.Set, policies *rpc.Policies) error {
+func (p parts) checkJoin(joining access.Set, policies *rpc.Policies) error {
 	if len(joining) == 0 {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (p parts) checkJoin(joining guard.Set, policies *rpc.Policies) error {
 	}
 	for _, d := range joining.Compared().Compare(own.Compared()) {
 		if d.Bypasses() {
-			reasons[d.Setting] = fmt.Sprintf("%s here, but %s on %s", guard.Describe(d.Own), guard.Describe(d.Other), p.m.Name)
+			reasons[d.Setting] = fmt.Sprintf("%s here, but %s on %s", access.Describe(d.Own), access.Describe(d.Other), p.m.Name)
 		}
 	}
 	if len(reasons) == 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/fleet/stack"
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 	"github.com/barrage-im/barrage/protocol/peer/addressbook"
@@ -91,7 +91,7 @@ func (ms *membership) join(ctx context.Context) error {
 		return err
 	}
 
-	var accessSettings guard.Set
+	var accessSettings access.Set
 	if !ms.cfg.JoinForce {
 		if accessSettings, err = ms.accessSettings(); err != nil {
 			return err

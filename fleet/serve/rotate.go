@@ -12,7 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -67,7 +67,7 @@ func rotateKey(ctx context.Context, c operator.Call, o *rotateOptions) error {
 // begin makes all edges accept a new key, and only then makes it the one that signs.
 func (r rotation) begin(ctx context.Context) error {
 	// Machines that cannot report their keys cannot copy them either.
-	status, err := r.await(ctx, "no keys are reported by %s; upgrade all machines, or check barrage status", func(guard.Edge) bool { return false })
+	status, err := r.await(ctx, "no keys are reported by %s; upgrade all machines, or check barrage status", func(access.Edge) bool { return false })
 	if err != nil {
 		return err
 	}
@@ -76,8 +76,8 @@ func (r rotation) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	usesOurKeys := func(edge guard.Edge) bool { return acceptsAny(edge, before.Accepted...) }
-	if !slices.ContainsFunc(guard.Edges(status), usesOurKeys) {
+	usesOurKeys := func(edge access.Edge) bool { return acceptsAny(edge, before.Accepted...) }
+	if !slices.ContainsFunc(access.Edges(status), usesOurKeys) {
 		return fmt.Errorf("no edge uses %s; if you have set auth, rotate your own keys instead", filepath.Join(r.keysDir, tokensPublic))
 	}
 
@@ -86,7 +86,7 @@ func (r rotation) begin(ctx context.Context) error {
 		return err
 	}
 	newKey := view.Accepted[len(view.Accepted)-1]
-	status, err = r.await(ctx, "the new key is not accepted yet on %s; "+copyByHand, func(edge guard.Edge) bool { return usesOurKeys(edge) && !acceptsAny(edge, newKey) })
+	status, err = r.await(ctx, "the new key is not accepted yet on %s; "+copyByHand, func(edge access.Edge) bool { return usesOurKeys(edge) && !acceptsAny(edge, newKey) })
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (r rotation) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	status, err := r.await(ctx, "the old key may still be accepted on %s; "+copyByHand, func(edge guard.Edge) bool { return acceptsAny(edge, view.Removed...) })
+	status, err := r.await(ctx, "the old key may still be accepted on %s; "+copyByHand, func(edge access.Edge) bool { return acceptsAny(edge, view.Removed...) })
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (r rotation) step(ctx context.Context, step tokenkey.Step) (rotationView, e
 
 // await waits until all attached edges report their keys, and none is behind. complaint is the format of the
 // error, for the names of those that are.
-func (r rotation) await(ctx context.Context, complaint string, isBehind func(guard.Edge) bool) (*rpc.ClusterStatusResponse, error) {
+func (r rotation) await(ctx context.Context, complaint string, isBehind func(access.Edge) bool) (*rpc.ClusterStatusResponse, error) {
 	var waitingFor error
 	for {
 		status, err := r.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
@@ -140,13 +140,13 @@ func (r rotation) await(ctx context.Context, complaint string, isBehind func(gua
 		}
 
 		if err == nil {
-			edges := guard.Edges(status)
-			behind := slices.DeleteFunc(slices.Clone(edges), func(edge guard.Edge) bool { return edge.Set != nil && !isBehind(edge) })
+			edges := access.Edges(status)
+			behind := slices.DeleteFunc(slices.Clone(edges), func(edge access.Edge) bool { return edge.Set != nil && !isBehind(edge) })
 			switch {
 			case len(edges) == 0:
 				waitingFor = errors.New("no edge is attached to core; check barrage status")
 			case len(behind) > 0:
-				waitingFor = fmt.Errorf(complaint, guard.Names(behind))
+				waitingFor = fmt.Errorf(complaint, access.Names(behind))
 			default:
 				return status, nil
 			}
@@ -171,8 +171,8 @@ func (r rotation) warnOfAbsent(status *rpc.ClusterStatusResponse) (names []strin
 	return names
 }
 
-func acceptsAny(edge guard.Edge, fingerprints ...string) bool {
-	return slices.ContainsFunc(edge.Set[guard.TokenKeys], func(value string) bool {
+func acceptsAny(edge access.Edge, fingerprints ...string) bool {
+	return slices.ContainsFunc(edge.Set[access.TokenKeys], func(value string) bool {
 		fingerprint, _, _ := strings.Cut(value, "@") // the key's id follows
 		return slices.Contains(fingerprints, fingerprint)
 	})

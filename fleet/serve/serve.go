@@ -20,7 +20,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/serve/acme"
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/stack"
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
@@ -202,7 +202,7 @@ func (s *server) startCore(ctx context.Context) error {
 	joins := &enroll.Server{
 		Core: rpc.NewOperatorClient(conn), State: s.state, Life: s.cfg.CertificateLife,
 		Keys:                func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
-		CheckAccessSettings: func(joining guard.Set) error { return s.checkJoin(joining, s.state().GetPolicies()) },
+		CheckAccessSettings: func(joining access.Set) error { return s.checkJoin(joining, s.state().GetPolicies()) },
 		TokenKeys:           s.tokenKeys.Store, Rotate: s.tokenKeys.rotate,
 	}
 	if joins.CA, err = pki.LoadCA(s.m.path(keysDir)); err != nil {

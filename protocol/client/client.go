@@ -135,7 +135,7 @@ type Client struct {
 }
 
 // New returns a client at once, and connects in the background. Calls wait for the connection, and fail with ErrClosed
-// and the cause if retrying is useless. A Join directly after New takes one round trip less than one after Dial. The
+// and the cause if retrying cannot help. A Join directly after New takes one round trip less than one after Dial. The
 // client lives until Close.
 func New(cfg Config) (*Client, error) { return newClient(context.Background(), cfg) }
 
@@ -170,7 +170,7 @@ func newClient(ctx context.Context, cfg Config) (*Client, error) {
 }
 
 // Dial returns when the client is connected, when ctx ends, or with a *protocol.Error if
-// retrying is useless, for example because of an invalid token. Until then it keeps
+// retrying cannot help, for example because of an invalid token. Until then it keeps
 // trying. The client lives until Close.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	c, err := newClient(ctx, cfg)

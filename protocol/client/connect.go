@@ -76,8 +76,9 @@ func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume s
 		case last = <-results:
 			running--
 			edgeResponded := last.err == nil || errors.As(last.err, new(*closedError))
-			if isCutOff(last.err) {
-				// A slower edge may still accept the client. This attempt is not replaced, in case all edges are cut off.
+			if isEdgeWithoutCore(last.err) {
+				// A slower edge may still accept the client. This attempt is not replaced, in case all edges are
+				// disconnected from core.
 				edgeResponded = false
 				limit--
 				c.mu.Lock()
@@ -188,9 +189,9 @@ func (c *Client) handshake(conn *connection, token string, o connectOptions) err
 	c.mu.Lock()
 	network := c.network
 	heartbeatHello := c.helloLocked(time.Now())
-	ifCutOff := protocol.AcceptIfCutOff
+	ifWithoutCore := protocol.AcceptIfCutOff
 	if c.current != nil && probe == 0 {
-		ifCutOff = protocol.RefuseIfCutOff
+		ifWithoutCore = protocol.RefuseIfCutOff
 	}
 
 	// Joins directly behind connect save a round trip. An attempt that competes with another attempt or with a
@@ -208,7 +209,7 @@ func (c *Client) handshake(conn *connection, token string, o connectOptions) err
 		heartbeatHello = &wire.HeartbeatHello{TrialMs: toMS(probe)}
 	}
 	hello := conn.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
-		Token: token, Client: c.cfg.Client, Network: network, Resume: o.resume, Version: 1, Heartbeat: heartbeatHello, IfCutOff: ifCutOff,
+		Token: token, Client: c.cfg.Client, Network: network, Resume: o.resume, Version: 1, Heartbeat: heartbeatHello, IfCutOff: ifWithoutCore,
 	}}})
 	if err := conn.socket.WriteFrames(append(hello, joins...)); err != nil {
 		return err

@@ -16,7 +16,7 @@ func (c *Client) expireLocked(now time.Time) {
 	}
 }
 
-// deadlines holds publishes in the order of their deadlines. Finished ones stay in it
+// deadlines keeps publishes in the order of their deadlines. Finished ones stay in it
 // until they are skipped or swept out.
 type deadlines struct {
 	list       []*publish

@@ -161,7 +161,7 @@ func publishAll(t *testing.T, c *client.Client, room string, n int, v *verdicts)
 	}
 }
 
-// wantLog checks that a room holds 0, 1, 2 … n-1, each once, in order.
+// wantLog checks that a room contains 0, 1, 2 … n-1, each once, in order.
 func wantLog(t *testing.T, s *clienttest.Server, room string, n int) {
 	t.Helper()
 	var got, want []string
@@ -172,7 +172,7 @@ func wantLog(t *testing.T, s *clienttest.Server, room string, n int) {
 		want = append(want, fmt.Sprint(i))
 	}
 	if !slices.Equal(got, want) {
-		t.Fatalf("the log holds %d messages %v, want 0 to %d in order", len(got), got, n-1)
+		t.Fatalf("the log contains %d messages %v, want 0 to %d in order", len(got), got, n-1)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 const (
 	// moveTimeout is how long a move to another connection waits for the joins on the new one.
 	moveTimeout = 5 * time.Second
-	// handoverTimeout is how long it then waits for the old connection's replies. They normally take
+	// reconnectDrainTimeout is how long it then waits for the old connection's replies. They normally take
 	// milliseconds, but an edge that has lost core sends none, and nothing is published in the meantime.
-	handoverTimeout = time.Second
+	reconnectDrainTimeout = time.Second
 	// awayMin and awayMax bound the time that a client spends in another region before it
 	// tries to return.
 	awayMin = 5 * time.Minute
@@ -348,8 +348,8 @@ func (c *Client) promoteLocked(now time.Time) {
 			}
 		}
 		if old.inFlight > 0 && !old.suspect() {
-			// Stop publishing, and wait at most handoverTimeout for the remaining acknowledgements.
-			if soon := now.Add(handoverTimeout); soon.Before(c.takeOverAt) {
+			// Stop publishing, and wait at most reconnectDrainTimeout for the remaining acknowledgements.
+			if soon := now.Add(reconnectDrainTimeout); soon.Before(c.takeOverAt) {
 				c.takeOverAt = soon
 				c.wake()
 			}

@@ -44,8 +44,8 @@ type frame struct {
 	early   bool // a join that did not wait for connected
 }
 
-// isHeld reports whether an edge would not look at the frame yet, because it has not accepted the connection.
-func (f *frame) isHeld() bool { return f.early && !f.on.welcomed }
+// isBuffered reports whether an edge would not look at the frame yet, because it has not accepted the connection.
+func (f *frame) isBuffered() bool { return f.early && !f.on.welcomed }
 
 // A seenThing is an event that the application received.
 type seenThing struct {
@@ -166,7 +166,7 @@ func (p *player) leftLocked() string {
 		}
 	}
 	for _, f := range p.frames {
-		if !f.isHeld() {
+		if !f.isBuffered() {
 			left = append(left, fmt.Sprintf("the client sent %s %v after %v", f.command, f.body, f.at.Sub(p.base)))
 		}
 	}
@@ -221,7 +221,7 @@ func (p *player) client(l line, low, high int) {
 	p.await(low, high, fmt.Sprintf("the client sends %v", l.Client), func() (time.Time, bool) {
 		for {
 			i := slices.IndexFunc(p.frames, func(f *frame) bool {
-				return f.command == command && (l.Early == true || !f.isHeld()) && (l.On == nil || f.on == p.on(l))
+				return f.command == command && (l.Early == true || !f.isBuffered()) && (l.On == nil || f.on == p.on(l))
 			})
 			if i < 0 {
 				return time.Time{}, false

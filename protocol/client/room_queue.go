@@ -6,13 +6,13 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// queueTurn is how many publishes one room queue sends before the next one's turn.
-const queueTurn = 32
+// publishesPerRound is how many publishes one room queue sends before the next queue may send.
+const publishesPerRound = 32
 
 // maxRetryWait bounds the backoff after temporary refusals that specify no delay.
 const maxRetryWait = 2 * time.Second
 
-// A roomQueue holds the publishes to one room. queue[head:sent] was sent on the current
+// A roomQueue contains the publishes to one room. queue[head:sent] was sent on the current
 // connection, in ascending order; the rest waits.
 type roomQueue struct {
 	room         string
@@ -53,7 +53,7 @@ func (c *Client) sendPublishesLocked() {
 			continue
 		}
 
-		for range queueTurn {
+		for range publishesPerRound {
 			if rq.sent == len(rq.queue) || conn.inFlight >= conn.info.Limits.Outstanding || rq.full() {
 				break
 			}

@@ -13,8 +13,9 @@ const (
 	searchDelayFactor = 4
 )
 
-// A searchBackoff paces a client that has a connection, and finds other edges cut off (docs/reference/protocol.md,
-// section 9.1). It grows fast, because all clients search at once while core has no quorum.
+// A searchBackoff paces a client that has a connection, and finds other edges disconnected from core
+// (docs/reference/protocol.md, section 9.1). It grows fast, because all clients search at once while core has no
+// quorum.
 type searchBackoff struct {
 	delay time.Duration
 	until time.Time
@@ -29,8 +30,8 @@ func (b *searchBackoff) refused(now time.Time, rand func() float64) {
 	b.until = now.Add(within(b.delay, 2*b.delay, rand))
 }
 
-// isCutOff reports whether an edge has refused the client because core does not serve that edge.
-func isCutOff(err error) bool {
+// isEdgeWithoutCore reports whether an edge has refused the client because core does not serve that edge.
+func isEdgeWithoutCore(err error) bool {
 	closed, ok := errors.AsType[*closedError](err)
 	return ok && closed.Err.Code == protocol.CloseCutOff
 }

@@ -30,7 +30,7 @@ var hostile = []string{
 	"日本語 and é stay",
 }
 
-// Whatever a value holds, a record is one line of printable characters.
+// Whatever a value contains, a record is one line of printable characters.
 func TestOneRecordIsOnePrintableLine(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		for _, value := range hostile {

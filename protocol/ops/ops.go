@@ -1,6 +1,6 @@
 // Package ops gives every Barrage process its operational interface: structured logs, signals,
 // and a separate ops listener with health, readiness, metrics and profiles. It does not depend on
-// rooms, edges or core. The folders below it hold what else our own processes share. None of them is API.
+// rooms, edges or core. The folders below it contain what else our own processes share. None of them is API.
 package ops
 
 import (
@@ -55,7 +55,7 @@ func (c Config) Validate() error {
 
 func (c Config) off() bool { return c.Listen == "" || c.Listen == "off" }
 
-// Ops holds a running process's metrics registry, its readiness and, unless it is off,
+// Ops contains a running process's metrics registry, its readiness and, unless it is off,
 // its ops listener. All methods may be called by any goroutine.
 type Ops struct {
 	// Set by Start, never changed.

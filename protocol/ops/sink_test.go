@@ -45,7 +45,7 @@ func TestStalledReaderDoesNotStopServer(t *testing.T) {
 			}
 			const lines = 2000
 			text := strings.Repeat("x", 1000)
-			for i := range lines { // far more than the pipe and the sink can hold
+			for i := range lines { // far more than the pipe and the sink can buffer
 				log.Info("n", "line", fmt.Sprint("<", i, ">"), "text", text)
 			}
 			missing := lost(t, o)

@@ -29,8 +29,8 @@ type ProblemReport struct {
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"` // the process, such as "edge e1"
 	Region        string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	Problems      []*Problem             `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
-	Guards        []*Guard               `protobuf:"bytes,4,rep,name=guards,proto3" json:"guards,omitempty"`             // of an edge; empty: 0.4.0 or older
-	Incarnation   uint64                 `protobuf:"fixed64,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of an edge that reports guards
+	Guards        []*Guard               `protobuf:"bytes,4,rep,name=guards,proto3" json:"guards,omitempty"`             // the access settings of an edge; empty: 0.4.0 or older
+	Incarnation   uint64                 `protobuf:"fixed64,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of an edge that reports access settings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -100,7 +100,7 @@ func (x *ProblemReport) GetIncarnation() uint64 {
 	return 0
 }
 
-// A Guard is one setting by which an edge decides who gets in, or what is checked. It has no secrets.
+// A Guard is an access setting: one by which an edge decides who may connect, or what is checked. It has no secrets.
 type Guard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Setting       string                 `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`        // its key in the configuration, such as "filter.hook.address"

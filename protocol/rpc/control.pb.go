@@ -1177,7 +1177,7 @@ func (x *Node) GetDecision() *LevelDecision {
 type LevelDecision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"` // grows with each decision: the highest counts
-	Hold          bool                   `protobuf:"varint,2,opt,name=hold,proto3" json:"hold,omitempty"`         // true: nothing above level is used; false: up to level is used at once
+	Hold          bool                   `protobuf:"varint,2,opt,name=hold,proto3" json:"hold,omitempty"`         // true: the level is pinned, and nothing above level is used; false: up to level is used at once
 	Level         uint32                 `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"`
 	Actor         string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"` // for people
@@ -2405,7 +2405,7 @@ type FilterSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Rooms         string                 `protobuf:"bytes,2,opt,name=rooms,proto3" json:"rooms,omitempty"`   // pattern
-	Stages        []*FilterStage         `protobuf:"bytes,3,rep,name=stages,proto3" json:"stages,omitempty"` // the last that names a region, or none, holds there
+	Stages        []*FilterStage         `protobuf:"bytes,3,rep,name=stages,proto3" json:"stages,omitempty"` // the last that names a region, or none, applies there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2749,8 +2749,8 @@ func (x *FilterReport) GetProblem() string {
 type Region struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// active; draining: its edges ask their clients to move, its nodes hand over
-	// what they lead; drained: nobody is left; lost: it cannot be asked.
+	// active; draining: its edges ask their clients to move, its nodes transfer
+	// their leaderships; drained: nobody is left; lost: it cannot be asked.
 	State             string   `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Endpoints         []string `protobuf:"bytes,3,rep,name=endpoints,proto3" json:"endpoints,omitempty"`                                           // client URLs of its balancers; empty: those of its edges
 	Reason            string   `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                                                 // for people
@@ -2898,7 +2898,7 @@ type Drill struct {
 	DelayMs  uint32                 `protobuf:"varint,7,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`    // for slow: added to each round trip
 	// Set by core from level 4 on:
 	Id            uint64 `protobuf:"varint,80,opt,name=id,proto3" json:"id,omitempty"`                    // counts from 1
-	DayMs         int64  `protobuf:"varint,81,opt,name=day_ms,json=dayMs,proto3" json:"day_ms,omitempty"` // begins_ms as a time of day
+	DayMs         int64  `protobuf:"varint,81,opt,name=day_ms,json=dayMs,proto3" json:"day_ms,omitempty"` // begins_ms as wall-clock time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3362,7 +3362,7 @@ type DisconnectUser struct {
 	User   string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`  // shown to the user
 	Revoke bool                   `protobuf:"varint,3,opt,name=revoke,proto3" json:"revoke,omitempty"` // refuse the tokens of the user that were made before
-	// With revoke: the time of day before which a refused token was made, by the clock of
+	// With revoke: the wall-clock time before which a refused token was made, by the clock of
 	// whoever signs tokens; 0: now, less leeway_ms.
 	BeforeMs      int64  `protobuf:"varint,4,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"`
 	LeewayMs      uint32 `protobuf:"varint,5,opt,name=leeway_ms,json=leewayMs,proto3" json:"leeway_ms,omitempty"` // how far that clock may be behind
@@ -4082,7 +4082,7 @@ type StaffRead struct {
 	Person        string                 `protobuf:"bytes,1,opt,name=person,proto3" json:"person,omitempty"`
 	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	Room          string                 `protobuf:"bytes,3,opt,name=room,proto3" json:"room,omitempty"`
-	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of the read; time of day
+	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of the read; wall-clock time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4412,7 +4412,7 @@ type Erasure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Rooms         string                 `protobuf:"bytes,2,opt,name=rooms,proto3" json:"rooms,omitempty"`                  // pattern
-	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of day; set by core
+	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // wall-clock time; set by core
 	Request       *Moderate              `protobuf:"bytes,4,opt,name=request,proto3" json:"request,omitempty"`              // from level 4 on: its actor and reason, for the audit log only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4476,15 +4476,15 @@ func (x *Erasure) GetRequest() *Moderate {
 	return nil
 }
 
-// Machine is a machine of "barrage serve" that has joined with a token. It holds no secret.
+// Machine is a machine of "barrage serve" that has joined with a token. It contains no secret.
 type Machine struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Key            []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                                                // SHA-256 of its public key
 	Core           bool                   `protobuf:"varint,3,opt,name=core,proto3" json:"core,omitempty"`                                             // otherwise it is only an edge
 	Token          string                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`                                            // id
-	TokenExpiresMs int64                  `protobuf:"varint,5,opt,name=token_expires_ms,json=tokenExpiresMs,proto3" json:"token_expires_ms,omitempty"` // time of day
-	RemovedMs      int64                  `protobuf:"varint,6,opt,name=removed_ms,json=removedMs,proto3" json:"removed_ms,omitempty"`                  // time of day; 0: it is a member
+	TokenExpiresMs int64                  `protobuf:"varint,5,opt,name=token_expires_ms,json=tokenExpiresMs,proto3" json:"token_expires_ms,omitempty"` // wall-clock time
+	RemovedMs      int64                  `protobuf:"varint,6,opt,name=removed_ms,json=removedMs,proto3" json:"removed_ms,omitempty"`                  // wall-clock time; 0: it is a member
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }

@@ -748,7 +748,7 @@ type SoughtKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // the message was not published before this time of day
+	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // the message was not published before this wall-clock time
 	Seq           uint64                 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`                        // in place of user and key, for a message that the shard has recognised
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1701,7 +1701,7 @@ func (*AttachRequest_Proposal) isAttachRequest_Frame() {}
 
 func (*AttachRequest_HandOver) isAttachRequest_Frame() {}
 
-// HandOver: this edge goes on in another attach. The end of this one is neither
+// HandOver announces a reconnect: this edge continues in another attach. The end of this one is neither
 // a fault nor a good-bye.
 type HandOver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2271,7 +2271,7 @@ type Proposal struct {
 	First      uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
 	Commands   []byte                 `protobuf:"bytes,4,opt,name=commands,proto3" json:"commands,omitempty"` // field 4 of Section, encoded
 	// The deadlines of the commands are by the shard's time. Without it they are by
-	// the edge's time of day, which decides nothing: the leader removes them.
+	// the edge's wall-clock time, which decides nothing: the leader removes them.
 	ShardTime     bool          `protobuf:"varint,5,opt,name=shard_time,json=shardTime,proto3" json:"shard_time,omitempty"`
 	Traces        []*Trace      `protobuf:"bytes,6,rep,name=traces,proto3" json:"traces,omitempty"` // of those commands that are traced
 	Offers        []*RoomOffers `protobuf:"bytes,7,rep,name=offers,proto3" json:"offers,omitempty"` // for the leader; they do not enter the log
@@ -2941,7 +2941,7 @@ type Subscribe struct {
 	// there if that is earlier, but at most protocol.MaxRecent messages before the head.
 	Resume        *Resume `protobuf:"bytes,5,opt,name=resume,proto3" json:"resume,omitempty"`
 	Sanctions     uint64  `protobuf:"fixed64,6,opt,name=sanctions,proto3" json:"sanctions,omitempty"` // digest of the sanctions that the edge has; if they are current, they are not sent again
-	Cut           uint64  `protobuf:"varint,7,opt,name=cut,proto3" json:"cut,omitempty"`              // the last one that has moved the room, as the caller knows; the node waits until it knows it too
+	Cut           uint64  `protobuf:"varint,7,opt,name=cut,proto3" json:"cut,omitempty"`              // the last split that has moved the room, as the caller knows; the node waits until it knows it too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4876,7 +4876,7 @@ type HeadResponse struct {
 	// unless it is of another life of the cluster. 0: not said.
 	Index         uint64 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
 	Shard         uint32 `protobuf:"varint,6,opt,name=shard,proto3" json:"shard,omitempty"` // that index is of; 0: not said
-	Cut           uint64 `protobuf:"varint,7,opt,name=cut,proto3" json:"cut,omitempty"`     // the last one that the shard has carried out. Rooms that it took away may have higher epochs
+	Cut           uint64 `protobuf:"varint,7,opt,name=cut,proto3" json:"cut,omitempty"`     // the last split that the shard has carried out. Rooms that it took away may have higher epochs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5100,7 +5100,7 @@ func (x *ReplicaReport) GetTimeMs() int64 {
 type ShardQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	Cut   uint64                 `protobuf:"varint,2,opt,name=cut,proto3" json:"cut,omitempty"`     // the newest one of the routes that the caller has used
+	Cut   uint64                 `protobuf:"varint,2,opt,name=cut,proto3" json:"cut,omitempty"`     // the newest split of the routes that the caller has used
 	Fresh bool                   `protobuf:"varint,3,opt,name=fresh,proto3" json:"fresh,omitempty"` // first wait for everything that the leader has acknowledged
 	// Types that are valid to be assigned to Query:
 	//
@@ -5545,7 +5545,7 @@ func (*ClockRequest) Descriptor() ([]byte, []int) {
 
 type ClockResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	DayUs         int64                  `protobuf:"varint,1,opt,name=day_us,json=dayUs,proto3" json:"day_us,omitempty"` // the node's time of day, Unix microseconds
+	DayUs         int64                  `protobuf:"varint,1,opt,name=day_us,json=dayUs,proto3" json:"day_us,omitempty"` // the node's wall-clock time, Unix microseconds
 	Times         []*ShardTime           `protobuf:"bytes,2,rep,name=times,proto3" json:"times,omitempty"`               // of the shards whose time this node is sure of; for nodes up to 0.4.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6039,7 +6039,7 @@ type ShardStatus struct {
 	ChecksumIndex uint64                 `protobuf:"varint,16,opt,name=checksum_index,json=checksumIndex,proto3" json:"checksum_index,omitempty"` // of the newest checksum of the state; 0: none since the node started
 	Checksum      []byte                 `protobuf:"bytes,17,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	Abstains      bool                   `protobuf:"varint,55,opt,name=abstains,proto3" json:"abstains,omitempty"`                    // its log is empty or may have lost entries, so it does not vote
-	AppliedMs     int64                  `protobuf:"varint,56,opt,name=applied_ms,json=appliedMs,proto3" json:"applied_ms,omitempty"` // time of day of the last applied entry of a room shard
+	AppliedMs     int64                  `protobuf:"varint,56,opt,name=applied_ms,json=appliedMs,proto3" json:"applied_ms,omitempty"` // wall-clock time of the last applied entry of a room shard
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6217,11 +6217,11 @@ type NodeStatus struct {
 	DiskFreeBytes  uint64                 `protobuf:"varint,6,opt,name=disk_free_bytes,json=diskFreeBytes,proto3" json:"disk_free_bytes,omitempty"`
 	DiskTotalBytes uint64                 `protobuf:"varint,7,opt,name=disk_total_bytes,json=diskTotalBytes,proto3" json:"disk_total_bytes,omitempty"`
 	Problem        string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"` // why it is not ready; empty when it is
-	// How far the node's time of day is ahead of that in the middle of all core nodes';
+	// How far the node's wall-clock time is ahead of that in the middle of all core nodes';
 	// unset: no other node has told it.
 	ClockAheadMs   *int64         `protobuf:"varint,9,opt,name=clock_ahead_ms,json=clockAheadMs,proto3,oneof" json:"clock_ahead_ms,omitempty"`
 	Level          uint32         `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                                                 // the highest that the running version understands; 0: 1
-	HoldsLevel     string         `protobuf:"bytes,11,opt,name=holds_level,json=holdsLevel,proto3" json:"holds_level,omitempty"`                      // why the level is not to rise while this node runs as it does, such as for a rollout; empty: it may
+	HoldsLevel     string         `protobuf:"bytes,11,opt,name=holds_level,json=holdsLevel,proto3" json:"holds_level,omitempty"`                      // why this node pins the level while it runs as it does, such as for a rollout; empty: the level may rise
 	Empty          bool           `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`                                                 // the node has no data, and is looking for its cluster
 	Bootstraps     bool           `protobuf:"varint,13,opt,name=bootstraps,proto3" json:"bootstraps,omitempty"`                                       // with empty: it creates a cluster if there is none
 	Removed        []string       `protobuf:"bytes,14,rep,name=removed,proto3" json:"removed,omitempty"`                                              // ids of the nodes that were removed from the cluster

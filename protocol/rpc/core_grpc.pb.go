@@ -874,7 +874,7 @@ type PeerClient interface {
 	// PrepareSplit has this node's replica copy what it can before a split, so that the
 	// pause is short. It answers at once. The copy is dropped when the calls stop.
 	PrepareSplit(ctx context.Context, in *Cut, opts ...grpc.CallOption) (*StepResult, error)
-	// DecideCut is for the leader of the shard that the cut takes names from.
+	// DecideCut is for the leader of the shard that the split takes names from.
 	DecideCut(ctx context.Context, in *CutShard, opts ...grpc.CallOption) (*Result, error)
 	// MoveReplicas is for the shard's leader only. It brings the Raft group closer to the list.
 	MoveReplicas(ctx context.Context, in *Replicas, opts ...grpc.CallOption) (*StepResult, error)
@@ -1168,7 +1168,7 @@ type PeerServer interface {
 	// PrepareSplit has this node's replica copy what it can before a split, so that the
 	// pause is short. It answers at once. The copy is dropped when the calls stop.
 	PrepareSplit(context.Context, *Cut) (*StepResult, error)
-	// DecideCut is for the leader of the shard that the cut takes names from.
+	// DecideCut is for the leader of the shard that the split takes names from.
 	DecideCut(context.Context, *CutShard) (*Result, error)
 	// MoveReplicas is for the shard's leader only. It brings the Raft group closer to the list.
 	MoveReplicas(context.Context, *Replicas) (*StepResult, error)
@@ -1830,7 +1830,7 @@ type OperatorClient interface {
 	ReportDrill(ctx context.Context, in *DrillReport, opts ...grpc.CallOption) (*ControlResult, error)
 	// GetDrills reads the records of the last drills.
 	GetDrills(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*DrillRecords, error)
-	// DecideLevel holds the cluster's level back, or releases it. The node sets
+	// DecideLevel pins the cluster's level, or releases it. The node sets
 	// revision, level and actor.
 	DecideLevel(ctx context.Context, in *LevelDecision, opts ...grpc.CallOption) (*ControlResult, error)
 	// HeartbeatClasses tells what this node knows of clients' networks.
@@ -2327,7 +2327,7 @@ type OperatorServer interface {
 	ReportDrill(context.Context, *DrillReport) (*ControlResult, error)
 	// GetDrills reads the records of the last drills.
 	GetDrills(context.Context, *StatusRequest) (*DrillRecords, error)
-	// DecideLevel holds the cluster's level back, or releases it. The node sets
+	// DecideLevel pins the cluster's level, or releases it. The node sets
 	// revision, level and actor.
 	DecideLevel(context.Context, *LevelDecision) (*ControlResult, error)
 	// HeartbeatClasses tells what this node knows of clients' networks.

@@ -23,7 +23,7 @@ func (r *DeleteRoomRequest) Check() *protocol.Error {
 }
 
 // Covers reports whether something was stored before the deletion. Both clocks must agree, so
-// that one wrong clock deletes nothing newer: the time of day can step back, and the shard's
+// that one wrong clock deletes nothing newer: the wall clock can step back, and the shard's
 // time can be ahead of that of the shard which has the room later.
 func (d *RoomDeletion) Covers(shardTimeMS, timeMS int64) bool {
 	return shardTimeMS < d.GetShardTimeMs() && timeMS < d.GetTimeMs()

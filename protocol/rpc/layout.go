@@ -25,7 +25,7 @@ func PlacementOf(state *ControlState, shard uint32) *Placement {
 	return nil
 }
 
-// RoomShards returns the numbers of all shards that hold rooms, sorted.
+// RoomShards returns the numbers of all shards that contain rooms, sorted.
 func RoomShards(state *ControlState) (shards []uint32) {
 	for _, p := range state.GetPlacements() {
 		shards = append(shards, p.GetShards()...)

@@ -27,7 +27,7 @@ const (
 type Routes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         []uint32               `protobuf:"varint,1,rep,packed,name=first,proto3" json:"first,omitempty"` // the shards that the cluster was created with
-	Cuts          []*Cut                 `protobuf:"bytes,2,rep,name=cuts,proto3" json:"cuts,omitempty"`           // by id
+	Cuts          []*Cut                 `protobuf:"bytes,2,rep,name=cuts,proto3" json:"cuts,omitempty"`           // the splits, by id
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -76,13 +76,13 @@ func (x *Routes) GetCuts() []*Cut {
 	return nil
 }
 
-// Cut takes some names from one shard and gives them to another one: see Cut.Moves.
+// Cut is a split: it takes some names from one shard and gives them to another one. See Cut.Moves.
 type Cut struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // grows with every cut that is planned
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // grows with every split that is planned
 	From          uint32                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
 	To            uint32                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
-	Split         bool                   `protobuf:"varint,4,opt,name=split,proto3" json:"split,omitempty"`        // to is a new shard, which begins with what from has stored for the names. Otherwise from had nothing for them
+	Split         bool                   `protobuf:"varint,4,opt,name=split,proto3" json:"split,omitempty"`        // to is a new shard, which begins with what from has stored for the names. Otherwise this is a reassignment: to exists, and from had nothing for them
 	Rules         []*CutRule             `protobuf:"bytes,5,rep,name=rules,proto3" json:"rules,omitempty"`         // the first one that matches decides; if none does, the name stays
 	Share         uint32                 `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"`        // in place of rules: this many of 2^32 names move, chosen by a hash
 	Recovery      bool                   `protobuf:"varint,55,opt,name=recovery,proto3" json:"recovery,omitempty"` // a split of all names, after which from no longer exists. From level 4 on
@@ -169,6 +169,7 @@ func (x *Cut) GetRecovery() bool {
 	return false
 }
 
+// CutRule says whether a split moves the names that match a pattern.
 type CutRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pattern       string                 `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"`
@@ -221,9 +222,9 @@ func (x *CutRule) GetMoves() bool {
 	return false
 }
 
-// CutShard is a cut in the log of the shard that it takes names from. The first command
-// with an id decides that cut, and later ones only get the decision in their result.
-// A cut that is no split is not decided if the shard holds anything for the names.
+// CutShard is a split in the log of the shard that it takes names from. The first command
+// with an id decides that split, and later ones only get the decision in their result.
+// A reassignment is not decided if the shard stores anything for the names.
 type CutShard struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Cut    *Cut                   `protobuf:"bytes,1,opt,name=cut,proto3" json:"cut,omitempty"`
@@ -360,7 +361,7 @@ type Layout struct {
 	Replicas      []*Replicas            `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`     // of every room shard, by shard
 	Planned       *PlannedCut            `protobuf:"bytes,3,opt,name=planned,proto3" json:"planned,omitempty"`       // one at a time
 	Splits        []uint32               `protobuf:"varint,4,rep,packed,name=splits,proto3" json:"splits,omitempty"` // shards that operators want to have split in two
-	Paused        bool                   `protobuf:"varint,5,opt,name=paused,proto3" json:"paused,omitempty"`        // no cut and no move begins or goes on
+	Paused        bool                   `protobuf:"varint,5,opt,name=paused,proto3" json:"paused,omitempty"`        // no split and no move begins or goes on
 	Wish          uint64                 `protobuf:"varint,6,opt,name=wish,proto3" json:"wish,omitempty"`            // grows when operators change what should be: placements, their patterns, nodes
 	Progress      *Progress              `protobuf:"bytes,7,opt,name=progress,proto3" json:"progress,omitempty"`
 	LastCut       uint64                 `protobuf:"varint,8,opt,name=last_cut,json=lastCut,proto3" json:"last_cut,omitempty"`       // the highest id that was planned
@@ -563,6 +564,7 @@ func (x *Replicas) GetSettled() bool {
 	return false
 }
 
+// PlannedCut is a split that is not in the routes yet.
 type PlannedCut struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cut           *Cut                   `protobuf:"bytes,1,opt,name=cut,proto3" json:"cut,omitempty"`
@@ -797,7 +799,7 @@ func (x *SplitShard) GetCancel() bool {
 	return false
 }
 
-// PauseLayout pauses or resumes the cuts and moves.
+// PauseLayout pauses or resumes the splits and moves.
 type PauseLayout struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Paused        bool                   `protobuf:"varint,1,opt,name=paused,proto3" json:"paused,omitempty"`
@@ -1002,11 +1004,11 @@ type isLayoutStep_Step interface {
 }
 
 type LayoutStep_Plan struct {
-	Plan *PlannedCut `protobuf:"bytes,2,opt,name=plan,proto3,oneof"` // control sets the id, and the new shard of a split
+	Plan *PlannedCut `protobuf:"bytes,2,opt,name=plan,proto3,oneof"` // control sets the id, and the new shard unless it is a reassignment
 }
 
 type LayoutStep_MustSplit struct {
-	MustSplit bool `protobuf:"varint,3,opt,name=must_split,json=mustSplit,proto3,oneof"` // the shard holds something for the names of the planned cut
+	MustSplit bool `protobuf:"varint,3,opt,name=must_split,json=mustSplit,proto3,oneof"` // the shard stores something for the names, so the planned reassignment needs a new shard
 }
 
 type LayoutStep_Prepared struct {
@@ -1014,7 +1016,7 @@ type LayoutStep_Prepared struct {
 }
 
 type LayoutStep_Decided struct {
-	Decided *CutShard `protobuf:"bytes,4,opt,name=decided,proto3,oneof"` // what the shard has decided about the planned cut
+	Decided *CutShard `protobuf:"bytes,4,opt,name=decided,proto3,oneof"` // what the shard has decided about the planned split
 }
 
 type LayoutStep_Reassign struct {
@@ -1338,7 +1340,7 @@ func (x *StepResult) GetBlocked() bool {
 type CleanUpRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Scrub         bool                   `protobuf:"varint,2,opt,name=scrub,proto3" json:"scrub,omitempty"` // and whether its files have nothing left of them, or of the names that cuts took from its shards
+	Scrub         bool                   `protobuf:"varint,2,opt,name=scrub,proto3" json:"scrub,omitempty"` // and whether its files have nothing left of them, or of the names that splits took from its shards
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -22,9 +22,9 @@ var levels = [...]string{
 // The levels by feature, for code that checks whether a feature is allowed. Those of level 6 and
 // later belong in an internal package below this one: see docs/released/README.md.
 const (
-	LevelDay      = 2 // log entries contain the leader's time of day
+	LevelDay      = 2 // log entries contain the leader's wall-clock time
 	LevelUserIDs  = 2 // policies may name users with new kinds of ids
-	LevelTraces   = 2 // sections mark the messages that are traced
+	LevelTraces   = 2 // edge batches mark the messages that are traced
 	LevelPurge    = 2 // moderators retract everything that a user has written
 	LevelPattern  = 2 // sanctions for all rooms of a pattern
 	LevelWebhooks = 2 // control and the shards know webhooks, and the shards keep events for them
@@ -70,9 +70,9 @@ const (
 	LevelOverload       = 4 // rooms have an allowance for messages with priority, and edges report that they are busy
 
 	LevelCapacity = 5 // edges report how many clients they can serve
-	LevelGuards   = 5 // edges report their keys and checks
-	LevelSenders  = 5 // a temporary refusal holds up only the later publishes of its sender
-	LevelMemory   = 5 // a leader marks sections with its voters' shortage of memory, and presence applies to the other rooms
+	LevelGuards   = 5 // edges report their access settings: keys and checks
+	LevelSenders  = 5 // a temporary refusal blocks only the later publishes of its sender
+	LevelMemory   = 5 // a leader marks edge batches with its voters' shortage of memory, and presence applies to the other rooms
 
 	LevelBanReserve = 5 // short bans of patterns have a reserve
 	LevelUserErased = 5 // the shards store the event user.erased
@@ -103,7 +103,7 @@ func AsLevel(level uint32) uint32 { return max(level, 1) }
 
 // NewestDecision returns the operators' latest decision about the level, or nil if there
 // is none. Every node stores the newest decision that it has received in its own record.
-// If two have the same revision, the one that holds the level back wins.
+// If two have the same revision, the one that pins the level wins.
 func NewestDecision(nodes []*Node) (newest *LevelDecision) {
 	for _, n := range nodes {
 		newest = NewerDecision(newest, n.GetDecision())
@@ -112,7 +112,7 @@ func NewestDecision(nodes []*Node) (newest *LevelDecision) {
 }
 
 // NewerDecision returns which of two decisions is in force: the one with the higher revision or, if the revisions are
-// equal, the one that holds the cluster at the lower level. Either may be nil.
+// equal, the one that pins the cluster at the lower level. Either may be nil.
 func NewerDecision(a, b *LevelDecision) *LevelDecision {
 	switch {
 	case b == nil:
@@ -125,8 +125,8 @@ func NewerDecision(a, b *LevelDecision) *LevelDecision {
 	return a
 }
 
-// LevelAllowed returns the highest level that all nodes support and that no operator
-// holds back. Removed nodes do not count.
+// LevelAllowed returns the highest level that all nodes support and that an operator's
+// pin allows. Removed nodes do not count.
 func LevelAllowed(nodes []*Node) uint32 {
 	allowed := uint32(0)
 	for _, n := range nodes {

@@ -23,7 +23,7 @@ const (
 	publishRules
 	publishOrigin
 	publishService
-	publishFacts
+	publishSenderAttributes
 	publishSettings
 	publishReserved
 	publishOvertakes
@@ -66,7 +66,7 @@ type PublishContent struct {
 	Origin  uint64 // protocol.BodyHash of the body as the client sent it; 0: the body was not changed
 	Service bool   // slow mode does not apply
 
-	Facts    []byte // from protocol.AppendFacts
+	Facts    []byte // the sender attributes, from protocol.AppendFacts
 	Settings uint64 // digest of the room's settings by which the message was evaluated
 	Reserved bool   // the room's policy reserves its kind
 
@@ -114,7 +114,7 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	b = appendNumber(b, publishOrigin, m.Origin)
 	b = appendNumber(b, publishService, service)
 	if len(m.Facts) > 0 {
-		b = protowire.AppendBytes(append(b, publishFacts<<3|bytesType), m.Facts)
+		b = protowire.AppendBytes(append(b, publishSenderAttributes<<3|bytesType), m.Facts)
 	}
 	b = appendNumber(b, publishSettings, m.Settings)
 	b = appendNumber(b, publishReserved, reserved)
@@ -216,7 +216,7 @@ func (p *PublishView) Decode(b []byte) bool {
 			p.Origin = v
 		case publishService<<3 | varintType:
 			p.Service = v != 0
-		case publishFacts<<3 | bytesType:
+		case publishSenderAttributes<<3 | bytesType:
 			p.Facts = field
 		case publishSettings<<3 | varintType:
 			p.Settings = v

@@ -56,9 +56,9 @@ func Recover(ctx context.Context, client RecoveryClient, req *RecoveryRequest, d
 
 // Successor returns the shard that has replaced a shard through recoveries, or else the shard itself.
 func Successor(state *ControlState, shard uint32) uint32 {
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		if reshard.GetRecovery() && reshard.GetFrom() == shard {
-			shard = reshard.GetTo()
+	for _, split := range state.GetRoutes().GetCuts() {
+		if split.GetRecovery() && split.GetFrom() == shard {
+			shard = split.GetTo()
 		}
 	}
 	return shard

@@ -94,9 +94,9 @@ func (x *RecoveryRequest) GetBackup() *RecoveryBackup {
 // RecoveryBackup describes what backups have of a shard.
 type RecoveryBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cut           uint64                 `protobuf:"varint,1,opt,name=cut,proto3" json:"cut,omitempty"`                                       // the newest cut of the routes by which the shard's rooms were selected
+	Cut           uint64                 `protobuf:"varint,1,opt,name=cut,proto3" json:"cut,omitempty"`                                       // the newest split of the routes by which the shard's rooms were selected
 	HistoryIndex  uint64                 `protobuf:"varint,2,opt,name=history_index,json=historyIndex,proto3" json:"history_index,omitempty"` // 0: there is no history
-	HistoryMs     int64                  `protobuf:"varint,3,opt,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`          // time of day
+	HistoryMs     int64                  `protobuf:"varint,3,opt,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`          // wall-clock time
 	SettingsMs    int64                  `protobuf:"varint,4,opt,name=settings_ms,json=settingsMs,proto3" json:"settings_ms,omitempty"`
 	NewerSettings bool                   `protobuf:"varint,5,opt,name=newer_settings,json=newerSettings,proto3" json:"newer_settings,omitempty"` // the settings are sent separately, after the history
 	Rooms         uint64                 `protobuf:"varint,6,opt,name=rooms,proto3" json:"rooms,omitempty"`

@@ -18,7 +18,7 @@ const (
 // SpamActor gives the mutes of the spam rule "hits". It is not a valid user id.
 const SpamActor = "spam rules"
 
-// FactsOf returns a message's Publish.facts.
+// FactsOf returns a message's sender attributes, encoded for Publish.facts.
 func FactsOf(m *wire.Message) []byte {
 	profile, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m.GetProfile()) // it was decoded, so it can be encoded
 	return protocol.AppendFacts(nil, m.GetBackEnd(), profile)

@@ -9,7 +9,7 @@ import (
 )
 
 // ShardOf returns the shard of a room. The FNV-1a hash of the room's name (64 bits), modulo the number of shards that
-// the cluster was created with, selects one of those. Then each reshard in turn may take the name to another shard.
+// the cluster was created with, selects one of those. Then each split in turn may take the name to another shard.
 // ok is false if state has no room shards yet.
 func ShardOf(state *ControlState, room string) (shard uint32, ok bool) {
 	shard, _, ok = RouteOf(state, room)
@@ -24,22 +24,22 @@ func FirstShards(state *ControlState) []uint32 {
 	return FindPlacement(state, DefaultPlacement).GetShards()
 }
 
-// NewestReshard returns the id of the newest reshard of the routes, or 0. Reshards are published in the order
+// NewestReshard returns the id of the newest split of the routes, or 0. Splits are published in the order
 // of their ids.
 func NewestReshard(state *ControlState) uint64 {
-	reshards := state.GetRoutes().GetCuts()
-	if len(reshards) == 0 {
+	splits := state.GetRoutes().GetCuts()
+	if len(splits) == 0 {
 		return 0
 	}
-	return reshards[len(reshards)-1].GetId()
+	return splits[len(splits)-1].GetId()
 }
 
-// NewestCut is the former name of NewestReshard.
+// NewestCut is the former name of NewestReshard: it returns the id of the newest split.
 //
 // Deprecated: Use NewestReshard.
 func NewestCut(state *ControlState) uint64 { return NewestReshard(state) }
 
-// Moves reports whether this reshard moves a room from shard c.From to shard c.To. The room must be routed to c.From.
+// Moves reports whether this split moves a room from shard c.From to shard c.To. The room must be routed to c.From.
 // A moderation feed goes where its room goes.
 func (c *Cut) Moves(room string) bool {
 	room = withoutFeedPrefix(room)
@@ -102,8 +102,8 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// RouteOf is ShardOf, and also returns the id of the last reshard that has moved the room, or 0.
-func RouteOf(state *ControlState, room string) (shard uint32, reshard uint64, ok bool) {
+// RouteOf is ShardOf, and also returns the id of the last split that has moved the room, or 0.
+func RouteOf(state *ControlState, room string) (shard uint32, split uint64, ok bool) {
 	first := FirstShards(state)
 	if len(first) == 0 {
 		return 0, 0, false
@@ -111,8 +111,8 @@ func RouteOf(state *ControlState, room string) (shard uint32, reshard uint64, ok
 	shard = first[hashName(room)%uint64(len(first))]
 	for _, c := range state.GetRoutes().GetCuts() {
 		if c.GetFrom() == shard && c.Moves(room) {
-			shard, reshard = c.GetTo(), c.GetId()
+			shard, split = c.GetTo(), c.GetId()
 		}
 	}
-	return shard, reshard, true
+	return shard, split, true
 }

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// endToleranceMS is how much later than its stored time of day a sanction may end. It covers ordinary differences
+// endToleranceMS is how much later than its stored wall-clock time a sanction may end. It covers ordinary differences
 // between clocks, so that every process shows the same end.
 const endToleranceMS = 5000
 
@@ -23,9 +23,9 @@ func (s *Sanction) Outlasts(other *Sanction) bool {
 	return other.End() != 0 && (s.End() == 0 || s.End() > other.End())
 }
 
-// WithCurrentEnd returns a sanction as people must see it. behindMS is how far its shard's time is behind the time of day.
+// WithCurrentEnd returns a sanction as people must see it. behindMS is how far its shard's time is behind the wall clock.
 //
-// UntilMs was calculated when the sanction was given. If the shard's time has stood still since then, as during
+// UntilMs was calculated when the sanction was given. If the shard's time has stopped since then, as during
 // a reboot, the sanction ends later, and the result is a copy with that end. s may be nil.
 func (s *Sanction) WithCurrentEnd(behindMS int64) *Sanction {
 	untilMS := s.End() + behindMS

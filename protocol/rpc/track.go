@@ -60,7 +60,7 @@ func KeepsForever(p *Policy, room string, kept bool) bool {
 	return kept || IsTrack(p, room) || p.GetKeep() == KeepForever && !protocol.IsFeed(room)
 }
 
-// QuotaOf returns how much a room with policy p may hold if it is kept forever.
+// QuotaOf returns how much a room with policy p may store if it is kept forever.
 func QuotaOf(p *Policy) (messages, bytes uint64) {
 	messages = min(cmp.Or(uint64(p.GetQuotaMessages()), DefaultQuotaMessages), MaxQuotaMessages)
 	bytes = min(cmp.Or(p.GetQuotaBytes(), DefaultQuotaBytes), MaxRetainBytes)

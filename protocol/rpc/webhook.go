@@ -87,7 +87,7 @@ const (
 
 // Limits of a request's body, in bytes of JSON.
 const (
-	// DefaultBodyBytes is below 100 KB, the default limit of Express, and has room for the
+	// DefaultBodyBytes is below 100 KB, the default limit of Express, and has space for the
 	// largest message in base64.
 	DefaultBodyBytes = 96 << 10
 	MinBodyBytes     = 4 << 10 // an events.lost always fits
@@ -98,7 +98,7 @@ const (
 func (w *Webhook) BodyBytes() uint32 { return cmp.Or(w.GetMaxBodyBytes(), DefaultBodyBytes) }
 
 // KeepsEvents reports whether the shards keep events for the webhook: while it is on, or off but only paused.
-// Off holds the reason why it is off, so "" means on.
+// Off is the reason why it is off, so "" means on.
 func (w *Webhook) KeepsEvents() bool { return w.GetOff() == "" || w.GetPaused() }
 
 // EventOfSettings returns the first type of event that the webhook names and that needs LevelSettings, or "".

@@ -73,7 +73,7 @@ func (p *Payload) UnmarshalJSON(text []byte) error {
 	p.Misnamed = nil
 	for name, value := range claims {
 		if grants == nil && bytes.Contains(value, []byte(`"pattern"`)) {
-			p.Misnamed = fmt.Errorf("%+.64q seems to hold grants, which are read only from the top-level claim rooms", name)
+			p.Misnamed = fmt.Errorf("%+.64q seems to contain grants, which are read only from the top-level claim rooms", name)
 		}
 		for _, f := range fields {
 			if strings.EqualFold(name, f.name) {

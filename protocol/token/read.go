@@ -15,7 +15,7 @@ const (
 	// MaxKeys bounds how many keys of a key set are used. Issuers publish one for each
 	// algorithm, use and tenant, and new ones ahead of time: a few dozen.
 	MaxKeys = 256
-	// MaxKeySet bounds a key set, in bytes. It holds MaxKeys keys with their
+	// MaxKeySet bounds a key set, in bytes. It fits MaxKeys keys with their
 	// certificates.
 	MaxKeySet = 1 << 20
 	// MaxTried bounds the keys that one token is checked against. A token that names its

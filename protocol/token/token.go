@@ -25,7 +25,7 @@ const (
 // Algorithms lists the algorithms, the recommended one first.
 func Algorithms() []string { return []string{EdDSA, ES256, RS256, HS256} }
 
-// Verbs that a grant may hold.
+// Verbs that a grant may contain.
 const (
 	Join    = "join"    // receive the room's messages
 	Publish = "publish" // publish messages

@@ -276,7 +276,7 @@ func (c *ClientConn) WriteFrames(frames []byte) error {
 	return nil
 }
 
-// fit returns the length of as many whole frames as one message may hold.
+// fit returns the length of as many whole frames as one message may contain.
 func (c *ClientConn) fit(frames []byte) (int, error) {
 	if len(frames) <= protocol.MaxClientFrame {
 		return len(frames), nil

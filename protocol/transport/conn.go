@@ -181,7 +181,7 @@ const writeChunk = 16 << 10
 func (c *conn) writeAll(encoded []byte) error {
 	for len(encoded) > 0 || c.secure.backedUp() {
 		if d, ok := c.nc.(*duplex); ok && !c.closing.Load() {
-			d.awaitTurn(min(len(encoded), writeChunk))
+			d.awaitSlot(min(len(encoded), writeChunk))
 		}
 
 		limit := c.opts.WriteStall

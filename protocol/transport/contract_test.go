@@ -321,9 +321,9 @@ func TestHoldDelaysReading(t *testing.T) {
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sessions := make(chan *holder, 1)
+			sessions := make(chan *pausingHandler, 1)
 			r := newRig(t, name, Options{FrameTimeout: 50 * time.Millisecond}, func(c Conn) Handler {
-				h := &holder{recorder{c, make(chan []byte, 100), make(chan struct{}, 1), make(chan error, 1)}}
+				h := &pausingHandler{recorder{c, make(chan []byte, 100), make(chan struct{}, 1), make(chan error, 1)}}
 				sessions <- h
 				return h
 			})
@@ -347,10 +347,10 @@ func TestHoldDelaysReading(t *testing.T) {
 	}
 }
 
-// holder is a Handler that holds the connection for 40 ms after every frame.
-type holder struct{ recorder }
+// pausingHandler is a Handler that pauses reading for 40 ms after every frame.
+type pausingHandler struct{ recorder }
 
-func (h *holder) OnFrame(f []byte) {
+func (h *pausingHandler) OnFrame(f []byte) {
 	h.recorder.OnFrame(f)
 	h.conn.Hold(40 * time.Millisecond)
 }

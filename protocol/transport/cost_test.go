@@ -132,7 +132,7 @@ func BenchmarkWrite(b *testing.B) {
 }
 
 func benchmarkSends(b *testing.B, w *crowd, send func(int) error) {
-	const between = 200_000 // as much as the receive buffers can hold
+	const between = 200_000 // as much as the receive buffers can take
 	buf := make([]byte, 1<<20)
 	b.ReportAllocs()
 	b.ResetTimer()

@@ -41,7 +41,7 @@ type duplex struct {
 	out   sender
 	grace time.Duration // how long Close lets the other side read what was written
 
-	pacer Pacer       // nil: writes never wait for a turn; set before the first write
+	pacer Pacer       // nil: writes never wait for a scheduler slot; set before the first write
 	asked atomic.Bool // bytes were read since the last write, so the next one is probably a reply
 
 	queued int // bytes that writeNow has queued since the last Write; owned by the writer
@@ -139,12 +139,12 @@ const (
 	quicByteCost  = 10 * time.Nanosecond
 )
 
-// needsTurn reports whether the next write must wait for the Pacer. A reply need not: its request has had a turn.
-func (d *duplex) needsTurn() bool { return d.pacer != nil && d.pacer.Behind() && !d.asked.Load() }
+// needsSlot reports whether the next write must wait for the Pacer. A reply need not: its request has had a scheduler slot.
+func (d *duplex) needsSlot() bool { return d.pacer != nil && d.pacer.Behind() && !d.asked.Load() }
 
-// awaitTurn waits until size bytes may be written.
-func (d *duplex) awaitTurn(size int) {
-	if d.needsTurn() {
+// awaitSlot waits until size bytes may be written.
+func (d *duplex) awaitSlot(size int) {
+	if d.needsSlot() {
 		d.pacer.AwaitWrite(quicWriteCost + quicByteCost*time.Duration(size))
 	}
 }
@@ -157,7 +157,7 @@ const maxQueued = 16 << 10
 // do not support this, so for them it returns 0. It also returns 0 on an error, which the following Write reports.
 func (d *duplex) writeNow(b []byte) int {
 	out, ok := d.out.(interface{ TryWriteAll([]byte) error })
-	if !ok || d.queued+len(b) > maxQueued || d.needsTurn() || out.TryWriteAll(b) != nil {
+	if !ok || d.queued+len(b) > maxQueued || d.needsSlot() || out.TryWriteAll(b) != nil {
 		return 0
 	}
 	d.asked.Store(false)

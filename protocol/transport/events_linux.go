@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxEvents is how many connections are woken before their readers get a turn.
+// maxEvents is how many connections are woken before their readers get to run.
 const maxEvents = maxIdleWorkers
 
 // events is an epoll instance. Go's own poller watches it, so no thread waits for it.

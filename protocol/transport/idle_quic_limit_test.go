@@ -16,7 +16,7 @@ func TestIdleQUICConnectionIsBounded(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for name, limit := range idleLimits {
 		t.Run(name, func(t *testing.T) {
-			came := make(guest, guests)
+			came := make(frameSignal, idleClients)
 			r := newRig(t, name, Options{HandshakeTimeout: time.Minute}, func(Conn) Handler { return came })
 			if per := idleUse(t, r.url, came, limit); per > limit || per < 10<<10 {
 				t.Errorf("an idle connection takes %d bytes; want 10,240 to %d", per, limit)

@@ -22,14 +22,14 @@ import (
 // Clients over QUIC need as much memory as the server's ends. So they run in a separate
 // process, which uses this test's binary.
 const (
-	guestsOf = "BARRAGE_TEST_GUESTS_OF" // the URL that the clients connect to
-	guests   = 300
+	idleClientsOf = "BARRAGE_TEST_IDLE_CLIENTS_OF" // the URL that the clients connect to
+	idleClients   = 300
 )
 
-// beGuests opens connections, sends one frame over each, and waits for the end of its
+// runIdleClients opens connections, sends one frame over each, and waits for the end of its
 // input.
-func beGuests(url string) int {
-	for range guests {
+func runIdleClients(url string) int {
+	for range idleClients {
 		c, err := Dial(context.Background(), url, DialOptions{TLS: &tls.Config{InsecureSkipVerify: true}}) // the certificate is from the test that started this process
 		if err == nil {
 			err = c.WriteFrames(ping(Proto, 1))
@@ -44,12 +44,12 @@ func beGuests(url string) int {
 	return 0
 }
 
-// guest is a Handler that signals its frames and needs no memory of its own.
-type guest chan struct{}
+// frameSignal is a Handler that signals its frames and needs no memory of its own.
+type frameSignal chan struct{}
 
-func (g guest) OnFrame([]byte) { g <- struct{}{} }
-func (guest) OnWritable()      {}
-func (guest) OnClose(error)    {}
+func (g frameSignal) OnFrame([]byte) { g <- struct{}{} }
+func (frameSignal) OnWritable()      {}
+func (frameSignal) OnClose(error)    {}
 
 // idleLimits bound the memory of an idle connection, in bytes.
 var idleLimits = map[string]int64{"quic": 48_000, "wt": 85_000}
@@ -59,7 +59,7 @@ var idleLimits = map[string]int64{"quic": 48_000, "wt": 85_000}
 func BenchmarkIdleBareQUIC(b *testing.B) {
 	for name, scheme := range map[string]string{"quic": "quic://", "wt": "https://"} {
 		b.Run(name, func(b *testing.B) {
-			came := make(guest, guests)
+			came := make(frameSignal, idleClients)
 			b.ReportMetric(float64(idleUse(b, scheme+serveBare(b, came), came, idleLimits[name])), "B/connection")
 		})
 	}
@@ -67,7 +67,7 @@ func BenchmarkIdleBareQUIC(b *testing.B) {
 
 // serveBare starts a server that opens one stream on each connection and reads another.
 // It returns the address.
-func serveBare(b *testing.B, came guest) string {
+func serveBare(b *testing.B, came frameSignal) string {
 	b.Helper()
 	config, _ := certificates(b)
 	config.NextProtos = []string{ALPN, http3.NextProtoH3}
@@ -115,11 +115,11 @@ func serveBare(b *testing.B, came guest) string {
 
 // idleUse connects the clients to url, and returns the server's memory for each. It waits
 // for a while if that is above limit.
-func idleUse(t testing.TB, url string, came guest, limit int64) int64 {
+func idleUse(t testing.TB, url string, came frameSignal, limit int64) int64 {
 	t.Helper()
 	before := settledUse()
 	clients := exec.CommandContext(t.Context(), os.Args[0])
-	clients.Env = append(os.Environ(), guestsOf+"="+url)
+	clients.Env = append(os.Environ(), idleClientsOf+"="+url)
 	clients.Stderr = os.Stderr
 	in, err := clients.StdinPipe()
 	if err != nil {
@@ -135,13 +135,13 @@ func idleUse(t testing.TB, url string, came guest, limit int64) int64 {
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "there\n" {
 		t.Fatalf("the client process printed %q, %v", line, err)
 	}
-	for range guests {
+	for range idleClients {
 		wait(t, "a frame from every client", came)
 	}
-	per := (inUse() - before) / guests
+	per := (inUse() - before) / idleClients
 	for tries := 0; per > limit && tries < 50; tries++ {
 		time.Sleep(200 * time.Millisecond)
-		per = (inUse() - before) / guests
+		per = (inUse() - before) / idleClients
 	}
 	t.Logf("heap and stacks: %d bytes per connection", per)
 	_ = in.Close()

@@ -80,12 +80,13 @@ type Screen interface {
 	Refuses(client netip.AddrPort) bool
 }
 
-// A Pacer makes writes over QUIC take turns on an overloaded server. Such a write only wakes the connection's
-// goroutine, which does the work. So one fan-out could put thousands of goroutines ahead of all other work.
+// A Pacer makes writes over QUIC wait for a scheduler slot on an overloaded server. Such a write only wakes the
+// connection's goroutine, which does the work. So one fan-out could put thousands of goroutines ahead of all other
+// work.
 type Pacer interface {
-	// Behind reports whether writes must take turns.
+	// Behind reports whether writes must wait for a slot.
 	Behind() bool
-	// AwaitWrite waits for the turn of a write that needs about cost of CPU time.
+	// AwaitWrite waits for the slot of a write that needs about cost of CPU time.
 	AwaitWrite(cost time.Duration)
 }
 

@@ -12,7 +12,7 @@ const (
 	receiveQueue = 128 << 10
 )
 
-// A Holder is a Conn that knows how much memory it holds beyond that of an idle connection.
+// A Holder is a Conn that knows how much memory it retains beyond that of an idle connection.
 type Holder interface {
 	// Held returns the bytes of the socket's queues, an unfinished write and an incomplete frame.
 	Held() int

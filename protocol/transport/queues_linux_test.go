@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestSlowReaderHoldsLittleMemory(t *testing.T) {
+func TestSlowReaderRetainsLittleMemory(t *testing.T) {
 	// Without TLS, the kernel fills its last segment beyond the limit.
 	for name, limit := range map[string]int{"tcp": sendQueue + 64<<10, "tls": sendQueue + 1<<10} {
 		t.Run(name, func(t *testing.T) {
@@ -27,8 +27,8 @@ func TestSlowReaderHoldsLittleMemory(t *testing.T) {
 			if sockets, queued := meter.Measure(1); sockets != 1 || queued == 0 || queued > 512<<10 {
 				t.Errorf("measured %d sockets with %d bytes", sockets, queued)
 			}
-			if held := c.Held(); held < len(sent)/2 {
-				t.Errorf("Held() = %d during a write of %d bytes", held, len(sent))
+			if buffered := c.Held(); buffered < len(sent)/2 {
+				t.Errorf("Held() = %d during a write of %d bytes", buffered, len(sent))
 			}
 			got := make([]byte, len(sent))
 			if _, err := io.ReadFull(client.nc, got); err != nil || !bytes.Equal(got, sent) {
@@ -52,8 +52,8 @@ func TestReceiveQueueDoesNotGrow(t *testing.T) {
 	c := wait(t, "the connection", conns)
 	_ = nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
 	_, _ = nc.Write(flood)
-	if held := c.Held(); held > 3*receiveQueue {
-		t.Errorf("the socket holds %d bytes", held)
+	if buffered := c.Held(); buffered > 3*receiveQueue {
+		t.Errorf("the socket buffers %d bytes", buffered)
 	}
 }
 

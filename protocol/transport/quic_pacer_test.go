@@ -16,21 +16,21 @@ func (p slowPacer) AwaitWrite(cost time.Duration) { p <- cost }
 func TestOnlyRepliesSkipThePacer(t *testing.T) {
 	for _, name := range []string{"quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
-			turns := make(slowPacer, 2)
-			r := newRig(t, name, Options{Pacer: turns}, nil)
+			slots := make(slowPacer, 2)
+			r := newRig(t, name, Options{Pacer: slots}, nil)
 			client, s := r.connect(t)
 			sendPing(t, client, 1)
 			expectFrame(t, s, 1)
 
 			// The first write is the reply, and the second one stands for a delivery.
-			for wantTurns := range 2 {
+			for wantSlots := range 2 {
 				await.True(t, "the write is accepted", func() bool { return s.conn.Send(pong(Stream, 1)) == nil })
 				if _, err := client.ReadFrame(); err != nil {
 					t.Fatal(err)
 				}
 
-				if len(turns) != wantTurns {
-					t.Errorf("%d writes have waited for a turn, want %d", len(turns), wantTurns)
+				if len(slots) != wantSlots {
+					t.Errorf("%d writes have waited for a slot, want %d", len(slots), wantSlots)
 				}
 			}
 		})

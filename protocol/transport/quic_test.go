@@ -281,7 +281,7 @@ func TestClientsOfACrashedListenerAreReset(t *testing.T) {
 					defer close(served)
 					_ = l.Serve(t.Context(), func(c Conn) Handler {
 						sessions <- c
-						return make(guest, 8)
+						return make(frameSignal, 8)
 					})
 				}()
 				t.Cleanup(func() { _ = l.Close(); <-served })

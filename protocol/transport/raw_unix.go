@@ -68,7 +68,7 @@ func (w *rawWrite) once(fd uintptr) bool {
 	}
 }
 
-// readBuffers hold received bytes until they are parsed. A waiting connection uses none.
+// readBuffers keep received bytes until they are parsed. A waiting connection uses none.
 var readBuffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}
 
 // rawRead waits for bytes without using a buffer.

@@ -26,8 +26,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if url := os.Getenv(guestsOf); url != "" {
-		os.Exit(beGuests(url)) //nolint:forbidigo // TestMain ends the process
+	if url := os.Getenv(idleClientsOf); url != "" {
+		os.Exit(runIdleClients(url)) //nolint:forbidigo // TestMain ends the process
 	}
 	if url := os.Getenv(visitorOf); url != "" {
 		os.Exit(beVisitor(url)) //nolint:forbidigo // likewise

@@ -58,7 +58,7 @@ func (l shortcutListener) Accept() (net.Conn, error) {
 }
 
 // upgrade responds to a valid handshake that has arrived whole. If it returns false, it has
-// neither read nor written. It never waits: a new socket has room for the response.
+// neither read nor written. It never waits: a new socket has space for the response.
 func (l shortcutListener) upgrade(nc net.Conn) bool {
 	begin := time.Now()
 	h := hijackers.Get().(*hijacker)

@@ -88,11 +88,11 @@ type Conn interface {
 	// CloseWith sends the last frames (nil for none) after everything that is still being
 	// written and, on WebSocket, code as the close code. Then it closes the connection,
 	// after a bounded time for sending both. It does not block. No OnFrame and no
-	// OnWritable begin after it; OnClose follows with a *protocol.Error that holds code.
+	// OnWritable begin after it; OnClose follows with a *protocol.Error with code.
 	// It may be called by any goroutine and more than once; only the first call counts.
 	CloseWith(encoded []byte, code protocol.Code)
 
-	// Hold delays the next OnFrame by d, at most MaxHold. The client's further bytes are
+	// Hold pauses reading: it delays the next OnFrame by d, at most MaxHold. The client's further bytes are
 	// not read meanwhile, so TCP slows the client down. Hold does not block. Only the
 	// Handler may call it, inside OnFrame.
 	Hold(d time.Duration)

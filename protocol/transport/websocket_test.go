@@ -28,7 +28,7 @@ func sendHandshake(t *testing.T, r *rig, request string) (response, net.Conn) {
 	t.Helper()
 	nc := dialTCP(t, r.address())
 	if _, err := io.WriteString(nc, request); err != nil {
-		t.Logf("the request was cut off: %v", err)
+		t.Logf("the request was interrupted: %v", err)
 	}
 	res, err := http.ReadResponse(bufio.NewReader(nc), nil)
 	if err != nil {

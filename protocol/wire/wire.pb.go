@@ -835,7 +835,7 @@ type Error struct {
 	Temporary     bool                   `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
 	RetryAfterMs  uint64                 `protobuf:"varint,5,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"` // how long to wait at least; 0 if unspecified
 	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                                         // key_conflict: the first publish's seq
-	First         uint64                 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`                                     // trimmed, future: the oldest seq that history holds
+	First         uint64                 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`                                     // trimmed, future: the oldest seq that history retains
 	Head          uint64                 `protobuf:"varint,8,opt,name=head,proto3" json:"head,omitempty"`                                       // trimmed, future: the newest seq
 	Epoch         string                 `protobuf:"bytes,9,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // epoch_changed: the room's epoch now
 	Sanction      *Sanction              `protobuf:"bytes,10,opt,name=sanction,proto3" json:"sanction,omitempty"`                               // muted, banned: its end and its reason
@@ -967,8 +967,8 @@ type Connect struct {
 	Network   string                 `protobuf:"bytes,3,opt,name=network,proto3" json:"network,omitempty"`     // hint: "wifi", "cellular", "ethernet", or empty
 	Resume    string                 `protobuf:"bytes,4,opt,name=resume,proto3" json:"resume,omitempty"`       // Connected.resume of the session that this one continues
 	Version   uint32                 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`    // protocol version; 0 and 1 mean this one
-	Heartbeat *HeartbeatHello        `protobuf:"bytes,6,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"` // the client knows the adaptive heartbeat; without it the fixed one holds
-	// What an edge that is cut off from core should do. "refuse": the client has another
+	Heartbeat *HeartbeatHello        `protobuf:"bytes,6,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"` // the client knows the adaptive heartbeat; without it the fixed one applies
+	// What an edge that is disconnected from core should do. "refuse": the client has another
 	// connection. "accept": it has none. Empty: the edge guesses from resume.
 	IfCutOff      string `protobuf:"bytes,7,opt,name=if_cut_off,json=ifCutOff,proto3" json:"if_cut_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1842,7 +1842,7 @@ type Joined struct {
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Head          uint64                 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`
-	First         uint64                 `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"` // oldest seq that history holds
+	First         uint64                 `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"` // oldest seq that history retains
 	Members       uint64                 `protobuf:"varint,5,opt,name=members,proto3" json:"members,omitempty"`
 	Recovered     bool                   `protobuf:"varint,6,opt,name=recovered,proto3" json:"recovered,omitempty"`
 	Gap           *Gap                   `protobuf:"bytes,7,opt,name=gap,proto3" json:"gap,omitempty"`
@@ -2395,7 +2395,7 @@ type Messages struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"` // oldest seq that history holds
+	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"` // oldest seq that history retains
 	Head          uint64                 `protobuf:"varint,4,opt,name=head,proto3" json:"head,omitempty"`
 	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                         // there are further ones in the direction asked for
 	TimeSeq       uint64                 `protobuf:"varint,6,opt,name=time_seq,json=timeSeq,proto3" json:"time_seq,omitempty"`    // with time_ms: seq of the first message at or after that time, or head + 1. 0: the server has ignored time_ms
@@ -3824,7 +3824,7 @@ func (x *HeartbeatTrial) GetOutlived() bool {
 type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IntervalMs    uint32                 `protobuf:"varint,1,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"` // the next one comes after this much silence
-	Seq           uint32                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`                                 // for the answer; 0: the fixed rule holds, and nothing below is set
+	Seq           uint32                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`                                 // for the answer; 0: the fixed rule applies, and nothing below is set
 	WatchdogMs    uint32                 `protobuf:"varint,3,opt,name=watchdog_ms,json=watchdogMs,proto3" json:"watchdog_ms,omitempty"` // this and the others as in HeartbeatPolicy
 	Memory        *HeartbeatMemory       `protobuf:"bytes,4,opt,name=memory,proto3" json:"memory,omitempty"`
 	TrialMs       uint32                 `protobuf:"varint,5,opt,name=trial_ms,json=trialMs,proto3" json:"trial_ms,omitempty"`

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
@@ -40,7 +40,7 @@ type Client struct {
 
 // Join uses a token. The same client may repeat it until the token expires. accessSettings describes the machine's edge;
 // without any, the cluster does not check them.
-func (c Client) Join(ctx context.Context, token string, accessSettings guard.Set) (*Grant, error) {
+func (c Client) Join(ctx context.Context, token string, accessSettings access.Set) (*Grant, error) {
 	t, err := ParseToken(token)
 	if err != nil {
 		return nil, Rejection(err.Error())

@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -31,7 +31,7 @@ type request struct {
 	Name  string `json:"name"`
 	Token string `json:"token,omitempty"` // empty: a renewal
 
-	AccessSettings guard.Set `json:"guards,omitempty"` // of a joining machine; empty: they are not checked
+	AccessSettings access.Set `json:"guards,omitempty"` // of a joining machine; empty: they are not checked
 
 	TokenKeys *keysRequest `json:"token_keys,omitempty"` // if it is set, the other fields are not used
 }
@@ -60,7 +60,7 @@ type Server struct {
 	// Keys returns the files that a machine with a role may have.
 	Keys func(pki.Role) (map[string][]byte, error)
 	// CheckAccessSettings returns a Rejection if a machine with these access settings must not join.
-	CheckAccessSettings func(guard.Set) error
+	CheckAccessSettings func(access.Set) error
 	Life                time.Duration // of certificates
 
 	TokenKeys *tokenkey.Store

@@ -30,7 +30,7 @@ const (
 func Symptoms() []Symptom { return []Symptom{LockedOut, TurnedAway, Failing, Slow, Late, Stalled} }
 
 const (
-	// MaxAck and maxAge are the times for nine in ten acknowledgements and deliveries. They leave room for a quorum around the world.
+	// MaxAck and maxAge are the times for nine in ten acknowledgements and deliveries. They leave time for a quorum around the world.
 	MaxAck = time.Second
 	maxAge = 2 * time.Second
 

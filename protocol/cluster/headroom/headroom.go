@@ -26,7 +26,7 @@ type Balance struct {
 	Unlimited int    // edges that have no limit, or are too old to report it
 
 	Overloaded int // edges that have no spare capacity because they are busy
-	NotReady   int // edges that have no spare capacity because they are starting, silent, or cut off from core
+	NotReady   int // edges that have no spare capacity because they are starting, silent, or disconnected from core
 }
 
 // Missing returns the number of clients for which there is no spare capacity.
@@ -100,7 +100,7 @@ func New(state *rpc.ControlState, silent ...uint64) *Table {
 		}
 	}
 
-	// Each region's clients have their own cost, so the others have a different room for each.
+	// Each region's clients have their own cost, so the others have a different spare capacity for each.
 	for name, r := range t.regions {
 		moving := draining
 		if !r.draining {

@@ -36,7 +36,7 @@ func TestBalanceCountsUsableRoom(t *testing.T) {
 		tc.change(s, s.Edges[1])
 		table := headroom.New(s)
 		if got := table.Without("eu").Missing(); got != tc.missing {
-			t.Errorf("%s: no room for %d clients, want %d", name, got, tc.missing)
+			t.Errorf("%s: no spare capacity for %d clients, want %d", name, got, tc.missing)
 		}
 		if q := table.Quota("eu", 1, nil); q.GetLimited() != (tc.missing > 0) || q.GetClients() != 0 {
 			t.Errorf("%s: the quota before a drain is %v", name, q)
@@ -76,7 +76,7 @@ func TestSilentRegionHasNoRoom(t *testing.T) {
 	} {
 		table := headroom.FromStatus(state, []*rpc.NodeStatus{{KnownProblems: tc.known}})
 		if got := table.Without("eu").Missing(); got != tc.missing {
-			t.Errorf("%s: no room for %d clients, want %d", name, got, tc.missing)
+			t.Errorf("%s: no spare capacity for %d clients, want %d", name, got, tc.missing)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestRoomFollowsTheScarcestResource(t *testing.T) {
 	table := headroom.New(&rpc.ControlState{Level: rpc.Level, Edges: []*rpc.Edge{edge(1, "eu", 5000, 40_000), busyRooms}})
 
 	if got := table.Without("eu").Missing(); got != 700 {
-		t.Errorf("got %d clients without room, want 700", got)
+		t.Errorf("got %d clients without spare capacity, want 700", got)
 	}
 }
 
@@ -100,10 +100,10 @@ func TestRoomDependsOnTheClientsThatWouldMove(t *testing.T) {
 	state := &rpc.ControlState{Level: rpc.Level, Edges: []*rpc.Edge{busy, quiet}}
 
 	if got := headroom.New(state).Without("eu").Free; got != 4000 {
-		t.Errorf("the quiet edge has room for %d busy clients, want 4000", got)
+		t.Errorf("the quiet edge has spare capacity for %d busy clients, want 4000", got)
 	}
 	if got := headroom.New(state).Without("us").Free; got != 2000 {
-		t.Errorf("the busy edge has room for %d quiet clients, want the 2000 that it reports", got)
+		t.Errorf("the busy edge has spare capacity for %d quiet clients, want the 2000 that it reports", got)
 	}
 
 	state.Regions = []*rpc.Region{{Name: "eu", State: rpc.RegionDraining}}
@@ -114,6 +114,6 @@ func TestRoomDependsOnTheClientsThatWouldMove(t *testing.T) {
 	quiet.Sessions = 0
 	quiet.Load = &rpc.EdgeLoad{BudgetNanocores: 0.5e9}
 	if got := headroom.New(state).Without("eu").Missing(); got != 3000 {
-		t.Errorf("an empty edge without a limit of connections lacks room for %d clients, want 3000", got)
+		t.Errorf("an empty edge without a limit of connections lacks spare capacity for %d clients, want 3000", got)
 	}
 }

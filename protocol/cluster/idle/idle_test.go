@@ -45,7 +45,7 @@ func TestBinsCoverASecondToTwoHours(t *testing.T) {
 			t.Errorf("bin %d is %v wide", i, step)
 		}
 		if idle.BinOf(lo) != uint8(i) || idle.BinOf(hi-1) != uint8(i) {
-			t.Errorf("bin %d does not hold the silences between %v and %v", i, lo, hi)
+			t.Errorf("bin %d does not contain the silences between %v and %v", i, lo, hi)
 		}
 	}
 	if idle.BinOf(0) != 0 || idle.BinOf(1000*time.Hour) != idle.Bins-1 {

@@ -88,7 +88,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 		l.excuseFollowers(st)
 		l.addShards(st)
 		l.addEdges(st)
-		l.addGuards(st)
+		l.addAccessSettings(st)
 		l.addMachines(st.GetState())
 		l.addFederation(st, now)
 		l.addSanctions(st.GetState(), now)

@@ -48,7 +48,7 @@ func countSanctions(state *rpc.ControlState, rank rpc.Rank, now time.Time) (tota
 		}
 		total++
 
-		// A sanction has its end by both clocks, which converts the time of day to control's time.
+		// A sanction has its end by both clocks, which converts wall-clock time to control's time.
 		controlTimeMS := now.UnixMilli() + s.End() - s.GetUntilMs()
 		if !hasReserve || !s.IsShortBan(controlTimeMS) {
 			long++

@@ -23,7 +23,7 @@ type Table struct {
 type pool struct {
 	members []*member
 	id      uint64 // the sum of the members' incarnations, so it changes when the members do
-	hold    bool   // rebalancing is paused in the region
+	paused  bool   // rebalancing is paused in the region
 	moving  bool   // a member is moving clients
 	left    uint32 // clients that were asked to move and have left any member, in the last ten seconds
 	arrived uint32 // moved clients that have arrived at the targets in that time
@@ -68,7 +68,7 @@ func New(state *rpc.ControlState) *Table {
 	}
 
 	for k, p := range pools {
-		p.hold = paused[k.region]
+		p.paused = paused[k.region]
 		p.divide()
 	}
 	return t
@@ -133,7 +133,7 @@ func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
 		Fair:     m.fairShare,
 		Sessions: m.GetSessions(),
 		Pool:     p.id,
-		Hold:     p.hold,
+		Hold:     p.paused,
 		Moving:   p.moving,
 		Left:     p.left,
 		Arrived:  p.arrived,
@@ -148,7 +148,7 @@ func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
 	}
 
 	// A busy edge also learns of edges that can accept clients, even if they already have their share.
-	if m.GetLoad().GetBusy() && !p.hold && len(p.spare) > 0 {
+	if m.GetLoad().GetBusy() && !p.paused && len(p.spare) > 0 {
 		for range maxTargets {
 			s.Spare = append(s.Spare, p.spare[random.IntN(len(p.spare))])
 		}

@@ -24,27 +24,27 @@ func ofFirst(state *rpc.ControlState) *rpc.Share {
 
 func TestWhichEdgesShareTheClients(t *testing.T) {
 	for name, c := range map[string]struct {
-		change       func(other *rpc.Edge, r *rpc.Region)
-		fair         uint32
-		target, hold bool
+		change         func(other *rpc.Edge, r *rpc.Region)
+		fair           uint32
+		target, paused bool
 	}{
-		"equal":            {func(*rpc.Edge, *rpc.Region) {}, 450, true, false},
-		"twice as large":   {func(e *rpc.Edge, _ *rpc.Region) { e.Load.Capacity = 2000 }, 300, true, false},
-		"without a limit":  {func(e *rpc.Edge, _ *rpc.Region) { e.Load.Capacity = 0 }, 450, true, false},
-		"small and full":   {func(e *rpc.Edge, _ *rpc.Region) { e.Load.Capacity, e.Sessions = 100, 100 }, 909, false, false},
-		"another region":   {func(e *rpc.Edge, _ *rpc.Region) { e.Region = "us" }, 900, false, false},
-		"other transports": {func(e *rpc.Edge, _ *rpc.Region) { e.Endpoints = []string{"tcps://eu"} }, 900, false, false},
-		"old or off":       {func(e *rpc.Edge, _ *rpc.Region) { e.Load = nil }, 900, false, false},
-		"cut off":          {func(e *rpc.Edge, _ *rpc.Region) { e.Load.State = rpc.EdgeLoad_UNAVAILABLE }, 900, false, false},
-		"draining":         {func(e *rpc.Edge, _ *rpc.Region) { e.Draining = true }, 900, false, true},
-		"paused":           {func(_ *rpc.Edge, r *rpc.Region) { r.RebalancingPaused = true }, 450, true, true},
-		"region is lost":   {func(_ *rpc.Edge, r *rpc.Region) { r.State = rpc.RegionLost }, 450, true, true},
+		"equal":                  {func(*rpc.Edge, *rpc.Region) {}, 450, true, false},
+		"twice as large":         {func(e *rpc.Edge, _ *rpc.Region) { e.Load.Capacity = 2000 }, 300, true, false},
+		"without a limit":        {func(e *rpc.Edge, _ *rpc.Region) { e.Load.Capacity = 0 }, 450, true, false},
+		"small and full":         {func(e *rpc.Edge, _ *rpc.Region) { e.Load.Capacity, e.Sessions = 100, 100 }, 909, false, false},
+		"another region":         {func(e *rpc.Edge, _ *rpc.Region) { e.Region = "us" }, 900, false, false},
+		"other transports":       {func(e *rpc.Edge, _ *rpc.Region) { e.Endpoints = []string{"tcps://eu"} }, 900, false, false},
+		"old or off":             {func(e *rpc.Edge, _ *rpc.Region) { e.Load = nil }, 900, false, false},
+		"disconnected from core": {func(e *rpc.Edge, _ *rpc.Region) { e.Load.State = rpc.EdgeLoad_UNAVAILABLE }, 900, false, false},
+		"draining":               {func(e *rpc.Edge, _ *rpc.Region) { e.Draining = true }, 900, false, true},
+		"paused":                 {func(_ *rpc.Edge, r *rpc.Region) { r.RebalancingPaused = true }, 450, true, true},
+		"region is lost":         {func(_ *rpc.Edge, r *rpc.Region) { r.State = rpc.RegionLost }, 450, true, true},
 	} {
 		other, region := edge(2, 0), &rpc.Region{Name: "eu", State: rpc.RegionActive}
 		c.change(other, region)
 		got := ofFirst(&rpc.ControlState{Edges: []*rpc.Edge{edge(1, 900), other}, Regions: []*rpc.Region{region}})
-		if got.GetFair() != c.fair || slices.Contains(got.GetTargets(), 2) != c.target || got.GetHold() != c.hold {
-			t.Errorf("%s: %v; want share %d, target %t, hold %t", name, got, c.fair, c.target, c.hold)
+		if got.GetFair() != c.fair || slices.Contains(got.GetTargets(), 2) != c.target || got.GetHold() != c.paused {
+			t.Errorf("%s: %v; want share %d, target %t, paused %t", name, got, c.fair, c.target, c.paused)
 		}
 	}
 }

@@ -196,7 +196,7 @@ func TestEndOfInputWaitsForTheLastMessage(t *testing.T) {
 		c.enter("hello")
 		c.finish(t)
 		if log := s.Log("lobby"); len(log) != 1 {
-			t.Errorf("the room holds %v", log)
+			t.Errorf("the room contains %v", log)
 		}
 	})
 }

@@ -30,7 +30,7 @@ type importPlan struct {
 	offset                   time.Duration
 }
 
-// A batch holds the comments of one request, all for the same track, and the progress of reading the file.
+// A batch contains the comments of one request, all for the same track, and the progress of reading the file.
 type batch struct {
 	track   string   // empty: the one on the command line
 	encoded []byte   // JSON objects, each with a comma after it

@@ -6,7 +6,7 @@ import 'dart:io';
 import 'api.dart';
 import 'discovery.dart';
 import 'expect.dart';
-import 'holders.dart';
+import 'handles.dart';
 import 'life_cycle.dart';
 import 'tables.dart';
 import 'vectors.dart';

@@ -80,7 +80,7 @@ $_lock
     p.script(
         '{"closes":true,"on":1}\n{"closes":true,"on":2}\n{"sees":"refused","code":"closed","outcome":"unknown"}');
   }),
-  'sleep still counts after the time of day was set back': () {
+  'sleep still counts after the wall clock was set back': () {
     final clock = SleepClock();
     expect(clock.read(awake: 10, wall: 10), 10);
     expect(clock.read(awake: 20, wall: 20 - 3600000), 20);

@@ -78,7 +78,7 @@ class Player {
       case {'wait': final int duration}:
         time.pass(duration);
         final extra = steps
-            .where((step) => !_optional.contains(step.kind) && !_isHeld(step));
+            .where((step) => !_optional.contains(step.kind) && !_isEarly(step));
         if (extra.isNotEmpty) fail('unexpected ${extra.first}');
       default:
         fail('unknown line');
@@ -92,7 +92,7 @@ class Player {
   }
 
   /// An edge does not look at a join until it has accepted the connection.
-  bool _isHeld(Step step) =>
+  bool _isEarly(Step step) =>
       step.kind == 'join' && !_welcomed.contains(step.socket);
 
   String _seen(String what) =>
@@ -144,7 +144,7 @@ class Player {
     final start = time.now;
     bool wanted(Step step) =>
         step.kind == kind &&
-        (line.flag('early') || !_isHeld(step)) &&
+        (line.flag('early') || !_isEarly(step)) &&
         (socket == null || step.socket == socket);
     while (time.pass(start + high - time.now, until: () => steps.any(wanted))) {
       final step = steps.removeAt(steps.indexWhere(wanted));

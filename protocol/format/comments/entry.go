@@ -165,7 +165,7 @@ func (e *entry) readColor() string {
 			digits = string([]byte{digits[0], digits[0], digits[1], digits[1], digits[2], digits[2]})
 		}
 	}
-	n, err := strconv.ParseInt(digits, base, 33) // 33 bits hold both signed and unsigned 32-bit values
+	n, err := strconv.ParseInt(digits, base, 33) // 33 bits fit both signed and unsigned 32-bit values
 	if err != nil || hex && (len(digits) != 6 || n < 0) {
 		e.noteChange(badColor)
 		return ""

@@ -26,7 +26,7 @@ const (
 // Unix seconds, and Name is left out. User and ID must have no comma, double quote, & or <; valid ones never
 // do.
 //
-// The text has only the entities that ArtPlayer resolves. XML cannot hold control characters, so those other than tab
+// The text has only the entities that ArtPlayer resolves. XML cannot contain control characters, so those other than tab
 // and line feed become spaces.
 func AppendXML(dst []byte, c Comment) []byte {
 	mode := xmlScroll

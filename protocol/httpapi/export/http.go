@@ -14,7 +14,7 @@ import (
 
 // Limits of the downloads of one process.
 const (
-	maxDownloads = 32 // at once; each holds a page of history, which is up to 1 MB as text
+	maxDownloads = 32 // at once; each buffers a page of history, which is up to 1 MB as text
 	maxOfUser    = 8
 	// pageWriteTimeout is how long a reader may take for one page.
 	pageWriteTimeout = 30 * time.Second

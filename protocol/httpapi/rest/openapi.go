@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// An API holds the parts of an OpenAPI document other than the routes.
+// An API contains the parts of an OpenAPI document other than the routes.
 type API struct {
 	Title, Description, Version string
 	Token                       string // what a caller's token needs
 	Failure                     any    // a value of the type that errors have
 
-	// The values that struct tags refer to by name: enum:"name" uses Enums, max:"name" Limits, and holds:"name" Types.
+	// The values that struct tags refer to by name: enum:"name" uses Enums, max:"name" Limits, and contains:"name" Types.
 	Enums  map[string][]string
 	Limits map[string]int64
 	Types  map[string]any
@@ -24,7 +24,7 @@ type API struct {
 // A Callback is a request that the server sends to a URL, after a route has been given that URL.
 type Callback struct {
 	Name, Description string
-	URL               string // name of the member of the route's request body that holds the URL
+	URL               string // name of the member of the route's request body that contains the URL
 	Headers, Body     any    // only their types matter: a struct whose fields have header tags, and the body
 }
 

@@ -14,11 +14,11 @@ type object = map[string]any
 
 // schemas describes Go types as encoding/json writes them. Besides json, it reads these tags:
 //
-//	doc:"text"    the description
-//	enum:"name"   the values are API.Enums[name]
-//	max:"name"    the largest number, length or count is API.Limits[name]
-//	signed:"yes"  an integer can be negative
-//	holds:"name"  a json.RawMessage has the form of API.Types[name]
+//	doc:"text"       the description
+//	enum:"name"      the values are API.Enums[name]
+//	max:"name"       the largest number, length or count is API.Limits[name]
+//	signed:"yes"     an integer can be negative
+//	contains:"name"  a json.RawMessage has the form of API.Types[name]
 type schemas struct {
 	api   *API
 	named object                  // the document's components
@@ -137,7 +137,7 @@ func isMember(f reflect.StructField) bool {
 // ignores the keys next to a $ref.
 func (s *schemas) field(f reflect.StructField, as use) object {
 	if f.Type == reflect.TypeFor[json.RawMessage]() {
-		return s.of(reflect.TypeOf(lookUp(s.api.Types, f, "holds")), as)
+		return s.of(reflect.TypeOf(lookUp(s.api.Types, f, "contains")), as)
 	}
 
 	described := s.of(f.Type, as)

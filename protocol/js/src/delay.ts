@@ -24,7 +24,7 @@ export interface Delayer<T> {
    * delayer will deliver the messages from there on when they are due. Otherwise returns undefined.
    */
   takeBack(passed: readonly Message<T>[]): number | undefined;
-  /** The list now starts after this seq. The delayer must discard the messages that it holds. */
+  /** The list now starts after this seq. The delayer must discard the messages that it has buffered. */
   restart(seq: number): void;
   /** The user may see more than before, so what is waiting must be read again. */
   reload(): void;

@@ -57,7 +57,7 @@ export class Dialer {
   /** The earliest time for the next attempt, and whether the server chose it. */
   private dialAt = 0;
   private serverChoseDelay = false;
-  /** The backoff after edges that were cut off, and its end. It applies only while there is a session. */
+  /** The backoff after edges that were disconnected from core, and its end. It applies only while there is a session. */
   private searchDelay = minSearchBackoff;
   private searchAt = 0;
   /** Aborts discovery and the probes. Some runtimes lack AbortController. */

@@ -8,7 +8,7 @@ import type { ClientOptions, Danmaku, Draft, StorageLike } from "./types.js";
 /** The stored form. Pages with older versions of the SDK read and write it too. `until` is in Unix milliseconds. */
 type Saved = [user: string | null, resume: string | null, publishes: [publish: wire.Publish, until: number][]];
 
-/** Storage may be full, blocked or hold foreign data. In that case nothing survives a page reload. */
+/** Storage may be full, blocked or contain foreign data. In that case nothing survives a page reload. */
 function withStorage(options: ClientOptions, use: (storage: StorageLike, name: string) => void): void {
   if (options.storage === false) return;
   try {

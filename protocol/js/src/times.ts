@@ -19,7 +19,7 @@ export const probeTimeout = 10_000;
 export const minProbeGain = 10;
 /** What DNS and the CPU may add to the first request to a region. */
 export const probeSetupTime = 100;
-/** How long a handover waits for replies on the old connection. An edge that has lost core never sends them. */
+/** How long a reconnect waits for replies on the old connection. An edge that has lost core never sends them. */
 export const handoverTimeout = 1000;
 /** How long the server may stay silent with replies outstanding before it is pinged. */
 export const pingAfter = 2000;
@@ -41,7 +41,7 @@ export const failbackAfter = 300_000;
 /** The initial and maximum backoff between connection attempts. */
 export const minReconnectBackoff = 100;
 export const maxReconnectBackoff = 30_000;
-/** The initial and maximum backoff of a client that has a connection, and finds other edges cut off. */
+/** The initial and maximum backoff of a client that has a connection, and finds other edges disconnected from core. */
 export const minSearchBackoff = 250;
 export const maxSearchBackoff = 40_000;
 /** The longest delay before a client that was woken tries to connect. */

@@ -24,7 +24,7 @@ const maxVarintBytes = 10;
 /** Protobuf's wire types: the low three bits of a field's tag. */
 const wireType = { varint: 0, fixed64: 1, delimited: 2, fixed32: 5 };
 
-/** The smallest and largest value of each integer type. JSON frames limit 64-bit integers to those that JavaScript can hold. */
+/** The smallest and largest value of each integer type. JSON frames limit 64-bit integers to those that JavaScript can represent. */
 const integers: Record<string, [min: number, max: number]> = {
   int32: [-(2 ** 31), 2 ** 31 - 1],
   uint32: [0, 2 ** 32 - 1],
@@ -44,7 +44,7 @@ export const encodeFrame = <T extends keyof Frames>(type: T, frame: Frames[T]): 
 function varint(value: number): Uint8Array {
   const bytes = [];
   let rest = BigInt.asUintN(64, BigInt(value));
-  // Each byte holds seven bits, the lowest first. Its top bit says that another byte follows.
+  // Each byte contains seven bits, the lowest first. Its top bit says that another byte follows.
   for (; rest > 127; rest >>= BigInt(7)) bytes.push(Number(BigInt.asUintN(7, rest)) | 128);
   return Uint8Array.of(...bytes, Number(rest));
 }

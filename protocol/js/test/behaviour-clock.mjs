@@ -1,4 +1,4 @@
-// Timers and a time of day that only a test sets forward.
+// Timers and a wall clock that only a test sets forward.
 const real = { setTimeout, clearTimeout, setImmediate, dayNow: Date.now };
 
 export class Clock {

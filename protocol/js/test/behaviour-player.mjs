@@ -100,7 +100,7 @@ export class Player {
       ...this.dials.map((d) => `the client dials ${d.url}`),
       ...this.closed.map((c) => `the client closed the connection to ${c.socket.url}`),
       ...this.frames
-        .filter((f) => !isHeld(f))
+        .filter((f) => !isBuffered(f))
         .map((f) => `the client sent ${f.command} ${text(f.body)} after ${f.at - this.base} ms`),
       ...this.seen
         .filter((s) => !passing.includes(s.what) && !(over && s.what === "lost"))
@@ -149,7 +149,7 @@ export class Player {
     const [[command, want]] = Object.entries(client);
     for (;;) {
       const frame = this.frames.find(
-        (f) => f.command === command && (early || !isHeld(f)) && (on === undefined || f.socket === this.on({ on })),
+        (f) => f.command === command && (early || !isBuffered(f)) && (on === undefined || f.socket === this.on({ on })),
       );
       if (!frame) return undefined;
       const wrongTime = early !== undefined && early !== frame.early ? `${command}: early is ${frame.early}` : "";
@@ -296,7 +296,7 @@ class Socket {
     Promise.resolve().then(() => this.finish(1005));
   }
 
-  /** Takes frames of the client, and holds them to what is always true. */
+  /** Takes frames of the client, and checks them against what is always true. */
   send(data) {
     const { player } = this;
     for (const line of data.split("\n")) {
@@ -318,7 +318,7 @@ class Socket {
 }
 
 /** An edge does not look at a join until it has accepted the connection. */
-const isHeld = (frame) => frame.early && !frame.socket.welcomed;
+const isBuffered = (frame) => frame.early && !frame.socket.welcomed;
 
 /** Takes the first that fits out of a list. */
 function take(list, fits) {

@@ -1,4 +1,4 @@
-// Holds the SDK to the same lines as those in other languages: protocol/testdata/behaviour.
+// Checks the SDK against the same lines as those in other languages: protocol/testdata/behaviour.
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, test } from "node:test";
 import { Player } from "./behaviour-player.mjs";

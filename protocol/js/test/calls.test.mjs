@@ -277,5 +277,5 @@ test("nothing is sent that an older edge would ignore", async (t) => {
   );
 
   for (const { code, outcome } of errors) assert.deepEqual([code, outcome], ["unsupported", "not_sent"]);
-  assert.equal((await room.publish("later ones are not held up")).seq, 2);
+  assert.equal((await room.publish("later ones are not blocked")).seq, 2);
 });

@@ -86,7 +86,7 @@ function delayed(server, delays) {
 
 const ap = "ws://ap/v1/ws";
 for (const [name, delays, down, endpoint, within] of [
-  ["silent endpoints do not hold the others up", { [eu]: 1e6, [us]: 1e6 }, [], ap, 3300],
+  ["silent endpoints do not delay the others", { [eu]: 1e6, [us]: 1e6 }, [], ap, 3300],
   ["on a slow network the first attempt wins", { [eu]: 4000, [us]: 4000, [ap]: 4000 }, [], eu, 4300],
   ["a slow endpoint is not given up for those that refuse", { [eu]: 4000 }, [us, ap], eu, 4300],
 ]) {

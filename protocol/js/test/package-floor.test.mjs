@@ -1,4 +1,4 @@
-// The SDK runs in browsers that know ES2019 and nothing later. The compiler's `lib` holds the sources to that; this tries the result.
+// The SDK runs in browsers that know ES2019 and nothing later. The compiler's `lib` restricts the sources to that; this tries the result.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// A guard against accidents, such as an import of the fake server. It is no reason to shorten code or to leave anything out.
+// A check against accidents, such as an import of the fake server. It is no reason to shorten code or to leave anything out.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";

@@ -98,13 +98,13 @@ test("messages and members have their profile, also the user's own entries", asy
   await assert.rejects(ada.publish({ kind: "paid" }), { code: "forbidden" });
   lobby.publishAsBackEnd({ kind: "paid" }, { id: "sue", profile: { color: "#000000" } });
   await settle();
-  const facts = (room) => room.messages.filter(({ seq }) => seq).map(({ profile, backEnd }) => [profile, backEnd]);
+  const senderAttributes = (room) => room.messages.filter(({ seq }) => seq).map(({ profile, backEnd }) => [profile, backEnd]);
   const want = [
     [profile, undefined],
     [profile, undefined],
     [{ badges: [], color: "#000000" }, true],
   ];
-  for (const room of [ada, sue]) assert.deepEqual(facts(room), want);
+  for (const room of [ada, sue]) assert.deepEqual(senderAttributes(room), want);
   assert.deepEqual(
     (await all(ada.members())).map((member) => member.profile),
     [undefined, profile],

@@ -173,10 +173,10 @@ test("a tab that opens later has the settings and the state of the review queue"
   assert.deepEqual([later.state.settings.pinned.text, later.state.review.waiting], ["hello", 1]);
 });
 
-test("tabs keep their connection to a cut-off edge until its URL leads to a working one", async () => {
+test("tabs keep their connection to an edge without core until its URL leads to a working one", async () => {
   const server = createServer();
   const sockets = [];
-  let cutOff = false;
+  let withoutCore = false;
   let refusals = 0;
   class WebSocket extends server.WebSocket {
     constructor(...args) {
@@ -185,7 +185,7 @@ test("tabs keep their connection to a cut-off edge until its URL leads to a work
     }
 
     send(text) {
-      if (!cutOff || JSON.parse(text).connect?.if_cut_off !== "refuse") return super.send(text);
+      if (!withoutCore || JSON.parse(text).connect?.if_cut_off !== "refuse") return super.send(text);
       refusals++;
       this.onmessage({ data: JSON.stringify({ close: { code: 4103, name: "cut_off" } }) });
     }
@@ -195,12 +195,12 @@ test("tabs keep their connection to a cut-off edge until its URL leads to a work
   await Promise.all(pages.map(({ room }) => room.join()));
   const [first] = sockets;
 
-  cutOff = true;
+  withoutCore = true;
   first.onmessage({ data: JSON.stringify({ reconnect: { reason: "unavailable", wait_max_ms: 10 } }) });
   await until(() => refusals >= 2, "both tabs are refused");
   assert.equal(first.readyState, 1);
 
-  cutOff = false;
+  withoutCore = false;
   await until(() => first.readyState > 1, "the tabs move");
   await pages[0].room.publish("moved");
   await until(() => pages.every(({ got }) => got.includes("moved")), "the message in both tabs");

@@ -9,10 +9,10 @@ import { fakeUDP } from "./webtransport-help.mjs";
 function racing(t, options) {
   const world = setup(t);
   const udp = fakeUDP(t, world.server);
-  const tcp = { sockets: [], refused: false, held: false };
+  const tcp = { sockets: [], refused: false, stalled: false };
   function WebSocket(endpoint, protocol) {
     const fake = { close: () => (fake.isClosed = true) };
-    const socket = tcp.held || tcp.refused ? fake : new world.server.WebSocket(endpoint, protocol);
+    const socket = tcp.stalled || tcp.refused ? fake : new world.server.WebSocket(endpoint, protocol);
     if (tcp.refused) queueMicrotask(() => fake.onerror({ message: "connection refused" }));
     tcp.sockets.push(socket);
     return socket;
@@ -84,7 +84,7 @@ test("a browser without WebTransport, or one that refuses its options, uses WebS
 
 test("the loser is closed and gets no token, even if it opens too", async (t) => {
   const { Socket, pass, udp, tcp } = racing(t);
-  tcp.held = true;
+  tcp.stalled = true;
   const socket = new Socket(url, "barrage.v1.json");
   const opened = t.mock.fn(() => socket.send('{"id":1,"connect":{"token":"ada"}}'));
   socket.onopen = opened;
@@ -99,7 +99,7 @@ test("the loser is closed and gets no token, even if it opens too", async (t) =>
 
 test("closing during the race closes both, and is not held against WebTransport", async (t) => {
   const { join, pass, udp, tcp, transports } = racing(t);
-  udp.blocked = tcp.held = true;
+  udp.blocked = tcp.stalled = true;
   const { client } = await join();
   await pass(200);
   client.close();
@@ -109,7 +109,7 @@ test("closing during the race closes both, and is not held against WebTransport"
   assert.deepEqual(transports(), ["webtransport"]);
 });
 
-for (const fault of ["refused", "held"])
+for (const fault of ["refused", "stalled"])
   test(`while WebSocket is ${fault}, WebTransport is tried although it has failed`, async (t) => {
     const { join, pass, udp, tcp, transports } = racing(t);
     udp.refused = true;

@@ -30,7 +30,7 @@ var (
 	contextName = regexp.MustCompile(`^[\pL\pN][\pL\pN_.@-]{0,62}$`)
 )
 
-// A savedContext says how to reach one cluster. It names files, and holds no secret itself.
+// A savedContext says how to reach one cluster. It names files, and contains no secret itself.
 type savedContext struct {
 	Server    string `json:"server,omitempty" yaml:"server" value:"HOST:PORT" help:"addresses of core nodes, separated by commas"`
 	TLS       string `json:"tls,omitempty" yaml:"tls" value:"DIR" help:"directory with the operator's ca.crt, tls.crt and tls.key"`

@@ -26,7 +26,7 @@ single values of a context. If nothing names a cluster and ./operator does not e
 use the server that runs on this machine.
 
 Contexts are kept in barrage/contexts.json in your configuration directory (~/.config on
-Linux), or in the file BARRAGE_CONTEXTS_FILE. They hold the paths of credentials, not copies.`,
+Linux), or in the file BARRAGE_CONTEXTS_FILE. They contain the paths of credentials, not copies.`,
 		Commands: []*Command{
 			{
 				Name: "set", Args: "NAME", Summary: "Create or change a context",

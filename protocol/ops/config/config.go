@@ -32,7 +32,7 @@ var FileFlag = Flag{Name: "config", Short: "f", Value: "FILE", Help: "YAML file 
 // so Load never reports them as unknown.
 var ClusterVariables = []string{"BARRAGE_CORE_SERVER", "BARRAGE_OPERATOR_TLS", "BARRAGE_ADMIN_API", "BARRAGE_ADMIN_TOKEN_FILE"}
 
-// Load fills cfg, a pointer to a struct that already holds the defaults. Flags override
+// Load fills cfg, a pointer to a struct that already contains the defaults. Flags override
 // the environment, the environment overrides the YAML file named by --config or
 // BARRAGE_CONFIG, and the file overrides the defaults. args are the command's arguments
 // and environ is os.Environ(). rest are the arguments that are not flags.

@@ -17,7 +17,7 @@ import (
 // reports all unknown and repeated keys at once, with file and line.
 func ReadYAML(path string, v any) error { return errors.Join(loadFile(path, v, nil)...) }
 
-// Lines holds the line of every key in a YAML text, such as "regions[0].name".
+// Lines contains the line of every key in a YAML text, such as "regions[0].name".
 type Lines map[string]int
 
 // ParseYAML is ReadYAML for a text; errors use name as its file name. Callers can use the

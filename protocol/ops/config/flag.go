@@ -24,7 +24,7 @@ type Flag struct {
 	Hidden  bool              // it is parsed, but never suggested
 }
 
-// Flags describes the keys of opts, a pointer to a struct that holds the defaults. The
+// Flags describes the keys of opts, a pointer to a struct that contains the defaults. The
 // struct tag value replaces the name of the kind of value, as in value:"DIR".
 func Flags(opts any) (flags []Flag) {
 	for _, f := range fieldsOf(opts) {

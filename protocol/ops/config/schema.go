@@ -18,7 +18,7 @@ type Schema struct {
 	Keys []string `json:"-"` // of Properties, in the order of the struct
 }
 
-// SchemaOf describes the files that fill cfg, a pointer to a struct that holds the defaults.
+// SchemaOf describes the files that fill cfg, a pointer to a struct that contains the defaults.
 func SchemaOf(cfg any) *Schema { return schemaOf(reflect.ValueOf(cfg).Elem()) }
 
 func schemaOf(v reflect.Value) *Schema {

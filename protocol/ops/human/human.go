@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Time formats a time of day: local time with its offset, as in RFC 3339.
+// Time formats a wall-clock time: local time with its offset, as in RFC 3339.
 func Time(t time.Time) string { return t.Local().Format(time.RFC3339) }
 
 // Duration formats d exactly and without parts that are zero: 24h, 1h30m, 1.5s. Flags accept the result.

@@ -77,8 +77,8 @@ func readEnvironment(getenv func(string) string) settings {
 	return s
 }
 
-// address returns the URL of the collector. The variable for traces holds the whole URL;
-// the one for all signals holds it without the path. requested means that
+// address returns the URL of the collector. The variable for traces contains the whole URL;
+// the one for all signals contains it without the path. requested means that
 // OTEL_TRACES_EXPORTER is set: the address then defaults to this machine.
 func (s *settings) address(tracesEndpoint, commonEndpoint string, requested bool) string {
 	name, text := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", tracesEndpoint

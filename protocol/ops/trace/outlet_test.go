@@ -52,7 +52,7 @@ func TestCollectorOutageLogsOnce(t *testing.T) {
 			t.Errorf("the log has %d lines:\n%s", n, log.String())
 		}
 		full, failed := testutil.ToFloat64(met.dropped.WithLabelValues("collector", "full")), testutil.ToFloat64(met.dropped.WithLabelValues("collector", "failed"))
-		if full+failed != 2000 || full < 800 { // queue and batch hold some of the first 1000
+		if full+failed != 2000 || full < 800 { // queue and batch buffer some of the first 1000
 			t.Errorf("%v spans did not fit and %v failed, of 2000", full, failed)
 		}
 		back.Store(true)

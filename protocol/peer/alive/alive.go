@@ -1,5 +1,5 @@
 // Package alive notices when the process at the other end of a gRPC connection hangs, or
-// its machine is down. gRPC's own keep-alive compares times of day, so it closes healthy
+// its machine is down. gRPC's own keep-alive compares wall-clock times, so it closes healthy
 // connections when a machine's clock is set back. This package uses the monotonic clock.
 // Like gRPC it sends an HTTP/2 PING, which every peer acknowledges, including older releases
 // and proxies.

@@ -24,8 +24,8 @@ func TestFrameBoundaries(t *testing.T) {
 		{"a server's settings", 0, [][]byte{frame(0, settings, 0)}, []int{9}},
 		{"a client's preface alone", clientPreface, [][]byte{preface, frame(6, settings, 0)}, []int{-1, 15}},
 		{"all in one", clientPreface, [][]byte{slices.Concat(preface, frame(6, settings, 0), frame(70000, data, 0))}, []int{24 + 15 + 70009}},
-		{"a frame that is cut off", 0, [][]byte{frame(0, settings, 0), slices.Concat(frame(3, data, 0), frame(5, data, 0)[:12]), frame(5, data, 0)[12:]}, []int{9, 12, 2}},
-		{"a header that is cut off", 0, [][]byte{frame(0, settings, 0), frame(1, data, 0)[:4], frame(1, data, 0)[4:9], {0}}, []int{9, 0, -1, 1}},
+		{"a frame that is incomplete", 0, [][]byte{frame(0, settings, 0), slices.Concat(frame(3, data, 0), frame(5, data, 0)[:12]), frame(5, data, 0)[12:]}, []int{9, 12, 2}},
+		{"a header that is incomplete", 0, [][]byte{frame(0, settings, 0), frame(1, data, 0)[:4], frame(1, data, 0)[4:9], {0}}, []int{9, 0, -1, 1}},
 		{"headers in two frames", 0, [][]byte{frame(0, settings, 0), frame(2, typeHeaders, 0), frame(2, typeContinuation, flagEndHeaders)}, []int{9, 0, 11}},
 		{"nothing", 0, [][]byte{nil, frame(0, settings, 0), nil}, []int{-1, 9, 0}},
 	} {

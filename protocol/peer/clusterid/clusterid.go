@@ -23,7 +23,7 @@ const None = "none"
 // ErrOther is wrapped by every refusal of another cluster.
 var ErrOther = errors.New("another cluster")
 
-// A Pin holds the cluster of a process. The zero value takes the first cluster that it
+// A Pin remembers the cluster of a process. The zero value takes the first cluster that it
 // is asked to accept.
 type Pin struct {
 	mu sync.Mutex // guards the field below

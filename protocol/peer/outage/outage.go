@@ -118,7 +118,7 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 			end = func() { s.restoreLink(link) }
 			log.Warn("a drill disturbs the link between two regions", "drill", drill.GetPart(), "regions", drill.GetName()+" "+drill.GetOther(), "in", max(lead, 0), "for", length, "reason", drill.GetReason())
 		} else {
-			log.Warn("a drill cuts this process off from the network", "in", max(lead, 0), "for", length, "reason", drill.GetReason())
+			log.Warn("a drill disconnects this process from the network", "in", max(lead, 0), "for", length, "reason", drill.GetReason())
 		}
 
 		if pause(ctx, lead, drill, watch) {
@@ -229,8 +229,8 @@ type conn struct {
 
 func (c *conn) partitioned() bool {
 	f := c.s.faultOf(c.to)
-	linkIsCut := f != nil && f.delay == 0
-	return linkIsCut || c.severed.Load() || c.s.outages.Load() != c.outagesBefore
+	partitioned := f != nil && f.delay == 0
+	return partitioned || c.severed.Load() || c.s.outages.Load() != c.outagesBefore
 }
 
 func (c *conn) Read(p []byte) (int, error) {

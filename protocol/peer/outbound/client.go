@@ -18,18 +18,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 )
 
-// A Guard returns an error for an IP address that a client must not reach. encrypted is false for http URLs.
-type Guard func(ip netip.Addr, encrypted bool) error
+// An AddressCheck returns an error for an IP address that a client must not reach. encrypted is false for http URLs.
+type AddressCheck func(ip netip.Addr, encrypted bool) error
 
 // Options has what differs between clients. With the zero value, a client connects directly, trusts the system's roots,
 // speaks HTTP/1, follows no redirects and has no timeouts.
 type Options struct {
 	// Network has the operator's proxy and CAs. It is nil for a client to which they do not apply.
 	Network *Network
-	// ProxyFromEnvironment obeys HTTPS_PROXY and its relatives, unless there is a Guard or Network has a proxy.
+	// ProxyFromEnvironment obeys HTTPS_PROXY and its relatives, unless CheckAddress is set or Network has a proxy.
 	ProxyFromEnvironment bool
-	// Guard checks the destination of each connection, after its name was resolved. It never sees the proxy.
-	Guard Guard
+	// CheckAddress checks the destination of each connection, after its name was resolved. It never sees the proxy.
+	CheckAddress AddressCheck
 
 	// TLS may be nil. The CAs of Network are added to its roots, unless there is a RootsSetting.
 	TLS *tls.Config
@@ -55,7 +55,7 @@ type Options struct {
 	DisableKeepAlives      bool
 	DisableCompression     bool
 
-	// Lookup and Dial replace DNS and the network in tests. Lookup is only used with a Guard.
+	// Lookup and Dial replace DNS and the network in tests. Lookup is only used with CheckAddress.
 	Lookup dialer.Lookup
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -64,7 +64,7 @@ type Options struct {
 func NewClient(o Options) *http.Client {
 	network := cmp.Or(o.Network, &Network{})
 
-	connect := &connector{network: network, guard: o.Guard, timeout: o.DialTimeout, lookup: o.Lookup, dial: o.Dial}
+	connect := &connector{network: network, checkAddress: o.CheckAddress, timeout: o.DialTimeout, lookup: o.Lookup, dial: o.Dial}
 	if o.Lookup == nil {
 		connect.lookup = net.DefaultResolver.LookupNetIP
 	}
@@ -105,8 +105,8 @@ func NewClient(o Options) *http.Client {
 // forwardingProxy returns the choice of a proxy that net/http handles itself. The connector opens all other tunnels.
 func (o Options) forwardingProxy(network *Network) func(*http.Request) (*url.URL, error) {
 	switch {
-	case o.Guard != nil:
-		return nil // the guard would see the proxy's address
+	case o.CheckAddress != nil:
+		return nil // the address check would see the proxy's address
 	case network.proxy != nil:
 		// Proxies forward plain HTTP, and most refuse a tunnel to its port.
 		return func(r *http.Request) (*url.URL, error) {

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-var errForbidden = errors.New("forbidden by the guard")
+var errForbidden = errors.New("forbidden by the address check")
 
 func onlyPublic(ip netip.Addr, _ bool) error {
 	if dialer.ScopeOf(ip) != dialer.Public {
@@ -89,14 +89,14 @@ func TestRoutes(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		url           string
-		guard         outbound.Guard
+		check         outbound.AddressCheck
 		resolved      string // empty: the name is unknown here
 		noProxy       string
 		proxyResolves string
 		asked         string // of the proxy
 		err           string
 	}{
-		{name: "no guard", url: url, asked: "id.example.com:443"},
+		{name: "no address check", url: url, asked: "id.example.com:443"},
 		{name: "plain HTTP is forwarded", url: "http://id.example.com/a", asked: "http://id.example.com/a"},
 		{name: "loopback", url: "https://127.0.0.1:1", err: direct},
 		{name: "localhost", url: "http://localhost:1", err: direct},
@@ -105,21 +105,21 @@ func TestRoutes(t *testing.T) {
 		{name: "similar domain", url: url, noProxy: "ample.com", asked: "id.example.com:443"},
 		{name: "exempt network", url: "https://10.0.0.1", noProxy: "10.0.0.0/8", err: direct},
 
-		{name: "proxy gets the checked address", url: url, guard: onlyPublic, resolved: "192.0.2.1", asked: "192.0.2.1:443"},
-		{name: "IPv6", url: url, guard: onlyPublic, resolved: "2001:db8::1", asked: "[2001:db8::1]:443"},
-		{name: "forbidden address", url: url, guard: onlyPublic, resolved: "10.0.0.1", err: errForbidden.Error()},
-		{name: "exempt but forbidden", url: url, guard: onlyPublic, resolved: "10.0.0.1", noProxy: "*", err: errForbidden.Error()},
-		{name: "name in an exempt network", url: url, guard: anyAddress, resolved: "10.0.0.1", noProxy: "10.0.0.0/8", err: direct},
-		{name: "name of loopback", url: url, guard: anyAddress, resolved: "127.0.1.1", err: direct},
-		{name: "unknown name", url: url, guard: onlyPublic, err: "add it to outbound.proxy_resolves"},
-		{name: "unknown name of another domain", url: url, guard: onlyPublic, proxyResolves: "example.org", err: "no such host"},
+		{name: "proxy gets the checked address", url: url, check: onlyPublic, resolved: "192.0.2.1", asked: "192.0.2.1:443"},
+		{name: "IPv6", url: url, check: onlyPublic, resolved: "2001:db8::1", asked: "[2001:db8::1]:443"},
+		{name: "forbidden address", url: url, check: onlyPublic, resolved: "10.0.0.1", err: errForbidden.Error()},
+		{name: "exempt but forbidden", url: url, check: onlyPublic, resolved: "10.0.0.1", noProxy: "*", err: errForbidden.Error()},
+		{name: "name in an exempt network", url: url, check: anyAddress, resolved: "10.0.0.1", noProxy: "10.0.0.0/8", err: direct},
+		{name: "name of loopback", url: url, check: anyAddress, resolved: "127.0.1.1", err: direct},
+		{name: "unknown name", url: url, check: onlyPublic, err: "add it to outbound.proxy_resolves"},
+		{name: "unknown name of another domain", url: url, check: onlyPublic, proxyResolves: "example.org", err: "no such host"},
 
-		{name: "proxy resolves", url: url, guard: onlyPublic, proxyResolves: "example.com", asked: "id.example.com:443"},
-		{name: "proxy resolves a known name", url: url, guard: onlyPublic, resolved: "192.0.2.1", proxyResolves: "*", asked: "id.example.com:443"},
-		{name: "proxy resolves no forbidden name", url: url, guard: onlyPublic, resolved: "10.0.0.1", proxyResolves: "*", err: errForbidden.Error()},
-		{name: "proxy resolves no address", url: "https://10.0.0.1", guard: onlyPublic, proxyResolves: "*", err: errForbidden.Error()},
-		{name: "proxy resolves no short address", url: "https://10.1", guard: onlyPublic, proxyResolves: "*", err: "no such host"},
-		{name: "proxy resolves only for https", url: "http://id.example.com", guard: onlyPublic, proxyResolves: "*", err: "use https"},
+		{name: "proxy resolves", url: url, check: onlyPublic, proxyResolves: "example.com", asked: "id.example.com:443"},
+		{name: "proxy resolves a known name", url: url, check: onlyPublic, resolved: "192.0.2.1", proxyResolves: "*", asked: "id.example.com:443"},
+		{name: "proxy resolves no forbidden name", url: url, check: onlyPublic, resolved: "10.0.0.1", proxyResolves: "*", err: errForbidden.Error()},
+		{name: "proxy resolves no address", url: "https://10.0.0.1", check: onlyPublic, proxyResolves: "*", err: errForbidden.Error()},
+		{name: "proxy resolves no short address", url: "https://10.1", check: onlyPublic, proxyResolves: "*", err: "no such host"},
+		{name: "proxy resolves only for https", url: "http://id.example.com", check: onlyPublic, proxyResolves: "*", err: "use https"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			proxy := outboundtest.NewProxy(t, server.Listener.Addr().String(), (*httptest.Server).Start)
@@ -128,7 +128,7 @@ func TestRoutes(t *testing.T) {
 			})
 
 			err := get(t, outbound.Options{
-				Network: network, Guard: c.guard, ProxyFromEnvironment: true, HTTP2: true,
+				Network: network, CheckAddress: c.check, ProxyFromEnvironment: true, HTTP2: true,
 				Lookup: outboundtest.Resolver(strings.Fields(c.resolved)...), Dial: proxy.DialOnlyProxy,
 			}, c.url)
 
@@ -144,7 +144,7 @@ func TestEnvironmentIsObeyedOnlyOnRequest(t *testing.T) {
 	for want, options := range map[string]outbound.Options{
 		"id.example.com:443": {},
 		environmentProxy:     {ProxyFromEnvironment: true, Network: outboundtest.Load(t, outbound.Config{})},
-		"192.0.2.1:443":      {ProxyFromEnvironment: true, Guard: onlyPublic, Lookup: outboundtest.Resolver("192.0.2.1")},
+		"192.0.2.1:443":      {ProxyFromEnvironment: true, CheckAddress: onlyPublic, Lookup: outboundtest.Resolver("192.0.2.1")},
 	} {
 		options.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
 			return nil, errors.New("dialled " + address)
@@ -191,8 +191,8 @@ func TestProxyErrorsNameRemedy(t *testing.T) {
 			go func() { _, _ = io.WriteString(theirs, answer) }()
 
 			err := get(t, outbound.Options{
-				Network: outboundtest.Load(t, outbound.Config{Proxy: "http://barrage:s3cret@proxy.example.com"}),
-				Guard:   onlyPublic, Lookup: outboundtest.Resolver("192.0.2.1"), DialTimeout: 5 * time.Second,
+				Network:      outboundtest.Load(t, outbound.Config{Proxy: "http://barrage:s3cret@proxy.example.com"}),
+				CheckAddress: onlyPublic, Lookup: outboundtest.Resolver("192.0.2.1"), DialTimeout: 5 * time.Second,
 				Dial: func(context.Context, string, string) (net.Conn, error) { return ours, nil },
 			}, "https://id.example.com")
 
@@ -213,8 +213,8 @@ func TestHangingAddressIsOvertaken(t *testing.T) {
 	}
 
 	err := get(t, outbound.Options{
-		Network: outboundtest.Load(t, outbound.Config{CA: outboundtest.CAFile(t, server)}),
-		Guard:   onlyPublic, Lookup: outboundtest.Resolver("2001:db8::1", "192.0.2.1"), Dial: dial,
+		Network:      outboundtest.Load(t, outbound.Config{CA: outboundtest.CAFile(t, server)}),
+		CheckAddress: onlyPublic, Lookup: outboundtest.Resolver("2001:db8::1", "192.0.2.1"), Dial: dial,
 	}, "https://id.example.com")
 
 	wantError(t, err, "")

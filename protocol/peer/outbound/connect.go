@@ -20,11 +20,11 @@ const (
 
 // A connector opens the connections of one client, directly or through the proxy.
 type connector struct {
-	network *Network
-	guard   Guard         // may be nil
-	timeout time.Duration // of a tunnel; 0: the default
-	lookup  dialer.Lookup
-	dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	network      *Network
+	checkAddress AddressCheck  // may be nil
+	timeout      time.Duration // of a tunnel; 0: the default
+	lookup       dialer.Lookup
+	dial         func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // open is the DialContext of the client's transport.
@@ -36,17 +36,17 @@ func (c *connector) open(ctx context.Context, _, address string) (net.Conn, erro
 	encrypted := ctx.Value(plaintextKey{}) == nil
 
 	switch {
-	case c.guard != nil:
-		return c.openGuarded(ctx, host, port, encrypted)
+	case c.checkAddress != nil:
+		return c.openChecked(ctx, host, port, encrypted)
 	case encrypted && c.network.usesProxy(host):
 		return c.tunnel(ctx, address)
 	}
 	return c.dial(ctx, "tcp", address) // for plain HTTP, net/http has already chosen between the proxy and the server
 }
 
-// openGuarded connects to an IP address that the guard permits. The proxy gets that address too, and not the name, because
-// the name could resolve differently there.
-func (c *connector) openGuarded(ctx context.Context, host, port string, encrypted bool) (net.Conn, error) {
+// openChecked connects to an IP address that the address check permits. The proxy gets that address too, and not the
+// name, because the name could resolve differently there.
+func (c *connector) openChecked(ctx context.Context, host, port string, encrypted bool) (net.Conn, error) {
 	proxied := c.network.usesProxy(host)
 	if proxied && domainName.MatchString(canonicalName(host)) && c.network.proxyResolves.contain(host) {
 		if err := c.checkName(ctx, host, encrypted); err != nil {
@@ -66,7 +66,7 @@ func (c *connector) openGuarded(ctx context.Context, host, port string, encrypte
 	var permitted []netip.Addr
 	var refusals []error
 	for _, ip := range addresses {
-		if err := c.guard(ip, encrypted); err != nil {
+		if err := c.checkAddress(ip, encrypted); err != nil {
 			refusals = append(refusals, err)
 		} else {
 			permitted = append(permitted, ip.Unmap())
@@ -103,7 +103,7 @@ func (c *connector) checkName(ctx context.Context, host string, encrypted bool) 
 
 	// The proxy may choose any of the addresses.
 	for _, ip := range addresses {
-		if err := c.guard(ip, encrypted); err != nil {
+		if err := c.checkAddress(ip, encrypted); err != nil {
 			return err
 		}
 	}

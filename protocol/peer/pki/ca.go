@@ -76,7 +76,7 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 	return &CA{cluster: cluster, cert: cert, key: key}, nil
 }
 
-// LoadCA reads ca.crt and ca.key of a directory. If ca.crt holds several CAs, the
+// LoadCA reads ca.crt and ca.key of a directory. If ca.crt contains several CAs, the
 // one that belongs to the key issues, and its certificates come with all of them.
 func LoadCA(dir string) (*CA, error) {
 	certPEM, err := os.ReadFile(filepath.Join(dir, FileCA))
@@ -138,7 +138,7 @@ func parseCAs(text []byte) (all []*x509.Certificate) {
 	return all
 }
 
-// bundle returns the text of a ca.crt that holds each of the CAs once.
+// bundle returns the text of a ca.crt that contains each of the CAs once.
 func bundle(all []*x509.Certificate) (text []byte) {
 	for i, cert := range all {
 		if !slices.ContainsFunc(all[:i], cert.Equal) {
@@ -234,7 +234,7 @@ type Certificate struct {
 }
 
 // Write stores ca.crt, tls.crt and tls.key in dir, readable by the owner only. If the
-// ca.crt there holds several CAs, they all stay: the CA is being replaced,
+// ca.crt there contains several CAs, they all stay: the CA is being replaced,
 // and peers may still have certificates of any of them.
 func (c *Certificate) Write(dir string) error {
 	before, err := os.ReadFile(filepath.Join(dir, FileCA))

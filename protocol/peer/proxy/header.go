@@ -80,7 +80,7 @@ func parseBinary(b []byte) (header, error) {
 		return header{}, errIncomplete
 	}
 
-	// The mark takes bytes 0 to 11. rest holds the source and destination addresses, and then their two-byte ports.
+	// The mark takes bytes 0 to 11. rest contains the source and destination addresses, and then their two-byte ports.
 	command := b[12]
 	family := b[13]
 	length := int(binary.BigEndian.Uint16(b[14:]))

@@ -86,6 +86,6 @@ func (i Issuer) check() error {
 	if i.JWKSMaxAge < i.JWKSRefresh {
 		return fmt.Errorf("jwks_max_age %s is shorter than jwks_refresh %s", i.JWKSMaxAge, i.JWKSRefresh)
 	}
-	_, err := NewGuarded(i.JWKSURL, i.JWKSAllow, nil)
+	_, err := NewCheckedRemote(i.JWKSURL, i.JWKSAllow, nil)
 	return err
 }

@@ -82,7 +82,7 @@ func Read(files []string, jwksPath string, log *slog.Logger) ([]Key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("key file: %w", err)
 	}
-	const allowSecrets = true // a local file may hold shared secrets, unlike a set from a URL
+	const allowSecrets = true // a local file may contain shared secrets, unlike a set from a URL
 	setKeys, skipped, err := ParseSet(content, allowSecrets)
 	if err != nil {
 		return all, fmt.Errorf("key set %s: %w", jwksPath, err)

@@ -29,7 +29,7 @@ func CheckURL(raw string) (loopback bool, err error) {
 	loopback = strings.EqualFold(u.Hostname(), "localhost") || ip.IsLoopback()
 	switch {
 	case u.User != nil:
-		return false, errors.New("jwks_url must not hold a user or password")
+		return false, errors.New("jwks_url must not contain a user or password")
 	case u.Scheme == "https", u.Scheme == "http" && loopback:
 		return loopback, nil
 	}
@@ -43,11 +43,11 @@ type Remote struct {
 	client *http.Client
 }
 
-// NewRemote does not connect yet. network and guard may be nil.
-func NewRemote(address string, network *outbound.Network, guard outbound.Guard) *Remote {
+// NewRemote does not connect yet. network and checkAddress may be nil.
+func NewRemote(address string, network *outbound.Network, checkAddress outbound.AddressCheck) *Remote {
 	return &Remote{URL: address, client: outbound.NewClient(outbound.Options{
 		Network:                network,
-		Guard:                  guard,
+		CheckAddress:           checkAddress,
 		HTTP2:                  true,
 		Timeout:                FetchTimeout,
 		DialTimeout:            FetchTimeout,

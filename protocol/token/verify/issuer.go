@@ -36,11 +36,11 @@ func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
 
 	source := keys.NewRemote(cfg.JWKSURL, o.Network, nil)
 	if !o.AnyAddress || len(cfg.JWKSAllow) > 0 {
-		guarded, err := keys.NewGuarded(cfg.JWKSURL, cfg.JWKSAllow, o.Network)
+		checked, err := keys.NewCheckedRemote(cfg.JWKSURL, cfg.JWKSAllow, o.Network)
 		if err != nil {
 			return nil, err
 		}
-		source = guarded.Remote
+		source = checked.Remote
 	}
 	i.remote = newRemoteSet(source, cfg.JWKSRefresh, cfg.JWKSMaxAge, o.Now, log)
 	return i, nil

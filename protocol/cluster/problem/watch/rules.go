@@ -15,12 +15,12 @@ type Rule struct {
 	Kind    problem.Kind
 	Metrics []string // the rule applies only if the first one exists
 
-	by     string                // a label; the rule is evaluated for each of its values, which replaces %s in cause
-	except []string              // values of that label to which the rule does not apply
-	hold   time.Duration         // how long the condition must be true before the problem is reported
-	keep   time.Duration         // how long the problem is still reported afterwards; set for rare events
-	cause  string                // the text of the problem
-	when   func(m []series) bool // the condition; m[i] is the series of Metrics[i]
+	by         string                // a label; the rule is evaluated for each of its values, which replaces %s in cause
+	except     []string              // values of that label to which the rule does not apply
+	pendingFor time.Duration         // how long the condition must be true before the problem is reported, like an alert's "for"
+	keep       time.Duration         // how long the problem is still reported afterwards; set for rare events
+	cause      string                // the text of the problem
+	when       func(m []series) bool // the condition; m[i] is the series of Metrics[i]
 }
 
 // causes returns a text for each value of the label r.by for which the condition is true.
@@ -67,12 +67,12 @@ const sustained = windowLength + 30*time.Second
 var Rules = []Rule{
 	{
 		Kind: problem.BackupTooOld, Metrics: []string{"barrage_core_backup_max_age_seconds", "barrage_core_backup_last_timestamp_seconds"}, by: "content",
-		hold:  sustained, // a server that has just started is still taking the backup that is due
-		cause: "the last good backup (content: %s) is older than its configured maximum age, or there is none",
-		when:  func(m []series) bool { return float64(m[0].newest().at.Unix())-m[1].value() > m[0].value() },
+		pendingFor: sustained, // a server that has just started is still taking the backup that is due
+		cause:      "the last good backup (content: %s) is older than its configured maximum age, or there is none",
+		when:       func(m []series) bool { return float64(m[0].newest().at.Unix())-m[1].value() > m[0].value() },
 	},
 	{
-		Kind: problem.DiskNearlyFull, Metrics: []string{"barrage_replica_disk_free_bytes", "barrage_replica_disk_total_bytes"}, hold: sustained,
+		Kind: problem.DiskNearlyFull, Metrics: []string{"barrage_replica_disk_free_bytes", "barrage_replica_disk_total_bytes"}, pendingFor: sustained,
 		cause: "less than 20% and less than 8 GiB of its disk is free",
 		when:  func(m []series) bool { return m[0].value() < min(0.2*m[1].value(), 8<<30) },
 	},
@@ -82,7 +82,7 @@ var Rules = []Rule{
 		when:  func(m []series) bool { return m[1].value() > 0 && min(m[0].value(), m[0].mean()) > 0.7*m[1].value() },
 	},
 	{
-		Kind: problem.PlacementBlocked, Metrics: []string{"barrage_core_placement_blocked"}, by: "placement", hold: sustained,
+		Kind: problem.PlacementBlocked, Metrics: []string{"barrage_core_placement_blocked"}, by: "placement", pendingFor: sustained,
 		cause: "the next step of placement %s needs an operator",
 		when:  exceeds(0),
 	},
@@ -97,13 +97,13 @@ var Rules = []Rule{
 		when:  exceeds(800_000),
 	},
 	{
-		Kind: problem.ShardNearlyFull, Metrics: []string{"barrage_replica_apply_seconds"}, by: "shard", hold: 10 * time.Minute,
+		Kind: problem.ShardNearlyFull, Metrics: []string{"barrage_replica_apply_seconds"}, by: "shard", pendingFor: 10 * time.Minute,
 		except: []string{"0"}, // the remedy is a split, and the control shard cannot be split
 		cause:  "shard %s is busy more than 70%% of the time",
 		when:   func(m []series) bool { return m[0].increase() > 0.7*windowLength.Seconds() },
 	},
 	{
-		Kind: problem.EdgeWithoutCore, Metrics: []string{"barrage_edge_core_useless"}, hold: sustained,
+		Kind: problem.EdgeWithoutCore, Metrics: []string{"barrage_edge_core_useless"}, pendingFor: sustained,
 		cause: "its core node cannot serve some of its rooms",
 		when:  func(m []series) bool { return m[0].mean() > 0.25 },
 	},
@@ -113,12 +113,12 @@ var Rules = []Rule{
 		when:  increases("reason", "edge_full"),
 	},
 	{
-		Kind: problem.EdgeOverloaded, Metrics: []string{"barrage_edge_overloaded"}, hold: 30 * time.Second,
+		Kind: problem.EdgeOverloaded, Metrics: []string{"barrage_edge_overloaded"}, pendingFor: 30 * time.Second,
 		cause: "it is short of CPU time or memory, and sheds work",
 		when:  func(m []series) bool { return m[0].mean() > 0.5 },
 	},
 	{
-		Kind: problem.SlowConsumers, Metrics: []string{"barrage_edge_closed_total", "barrage_edge_connections"}, hold: sustained,
+		Kind: problem.SlowConsumers, Metrics: []string{"barrage_edge_closed_total", "barrage_edge_connections"}, pendingFor: sustained,
 		cause: "it disconnects many clients because they read too slowly",
 		when:  func(m []series) bool { return m[0].where("reason", "slow_consumer").increase() > 1+0.001*m[1].value() },
 	},
@@ -138,17 +138,17 @@ var Rules = []Rule{
 		when:  func(m []series) bool { return m[0].peak() > 600 },
 	},
 	{
-		Kind: problem.PredictorBlind, Metrics: []string{"barrage_predictor_fresh_ratio"}, hold: 5 * time.Minute,
+		Kind: problem.PredictorBlind, Metrics: []string{"barrage_predictor_fresh_ratio"}, pendingFor: 5 * time.Minute,
 		cause: "it has no current measurement of the load",
 		when:  func(m []series) bool { return m[0].value() < 1 },
 	},
 	{
-		Kind: problem.PredictorLoadCut, Metrics: []string{"barrage_predictor_cut_load", "barrage_predictor_published_load"}, hold: sustained,
+		Kind: problem.PredictorLoadCut, Metrics: []string{"barrage_predictor_cut_load", "barrage_predictor_published_load"}, pendingFor: sustained,
 		cause: "the expected load is above plan.max",
 		when:  func(m []series) bool { return m[0].value() > 0 && m[1].value() > 0 },
 	},
 	{
-		Kind: problem.PredictorPartialLoad, Metrics: []string{"barrage_predictor_errors_total"}, hold: 5 * time.Minute,
+		Kind: problem.PredictorPartialLoad, Metrics: []string{"barrage_predictor_errors_total"}, pendingFor: 5 * time.Minute,
 		cause: "it cannot measure a part of the load",
 		when:  func(m []series) bool { return m[0].where("kind", "partial", "cpu").increase() > 3 },
 	},

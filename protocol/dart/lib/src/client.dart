@@ -125,8 +125,8 @@ class BarrageClient {
       .close(BarrageException(ErrorCode.closed, 'the client was closed'));
 
   void _release(Membership room, EventQueue events) {
-    room.holders.remove(events);
-    if (!room.holders.isEmpty) return;
+    room.handles.remove(events);
+    if (!room.handles.isEmpty) return;
 
     if (_rooms[room.name] == room) _rooms.remove(room.name);
     room.close(BarrageException(
@@ -175,7 +175,7 @@ extension RoomHandles on BarrageClient {
   /// Like [join], but returns at once. A refused join is a `LostEvent`, and the
   /// client keeps trying until the handle is left.
   ///
-  /// The holders of a room share one join, which has the [recent] and the
+  /// The handles of a room share one join, which has the [recent] and the
   /// [deliverRate] of the first. Later ones begin with up to [recent] of the
   /// messages that the client has received.
   RoomHandle room(String name,
@@ -195,10 +195,10 @@ extension RoomHandles on BarrageClient {
           ? {'samples': true}
           : {'deliver_rate': deliverRate},
     );
-    final events = membership.hold(recent: recent, reactions: reactions);
+    final events = membership.open(recent: recent, reactions: reactions);
     _stopIfClosed(membership);
     membership.join();
-    return HeldRoom(membership, events, _outbox, _timeout.inMilliseconds,
+    return OpenRoom(membership, events, _outbox, _timeout.inMilliseconds,
         () => _release(membership, events));
   }
 }

@@ -17,7 +17,7 @@ import 'tokens.dart';
 const _stableAfter = 10000;
 const _retireTimeout = 5000;
 const _maxWakeDelay = 200;
-const _cutOffStatus = 4103;
+const _noCoreStatus = 4103;
 
 /// Keeps one current session, and replaces it when it ends, stalls or is asked
 /// to move.
@@ -215,7 +215,7 @@ class Connection {
       _endpoints.tryLast(ended.endpoint);
     }
     if (session != null && !_dialer.active) return; // a failback has failed
-    if (session != null && error.status == _cutOffStatus) _dialer.slowSearch();
+    if (session != null && error.status == _noCoreStatus) _dialer.slowSearch();
     _endpoints.prefer(ended.redirect?.endpoints ?? []);
     _notBefore = now() + (ended.redirect?.delay ?? 0);
     _dialer.retry(ended.redirect?.delay);

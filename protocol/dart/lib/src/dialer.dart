@@ -32,7 +32,7 @@ class Dialer {
   var _generation = 0;
   var _sinceDiscovery = 0;
 
-  /// The backoff after edges that were cut off, and its end.
+  /// The backoff after edges that had lost core, and its end.
   var _searchDelay = _minSearchDelay;
   var _searchAt = 0;
 
@@ -50,7 +50,7 @@ class Dialer {
     _next.set(max(delay, _searchAt - now()), _attempt);
   }
 
-  /// Backs off after an edge that is cut off. The delay grows fast, because all
+  /// Backs off after an edge that has lost core. The delay grows fast, as all
   /// clients search at once while core has no quorum.
   void slowSearch() {
     if (now() < _searchAt) return;

@@ -8,7 +8,7 @@ import 'connection.dart';
 import 'errors.dart';
 import 'event_queue.dart';
 import 'events.dart';
-import 'holders.dart';
+import 'handles.dart';
 import 'json.dart';
 import 'reader.dart';
 import 'room_state.dart';
@@ -27,12 +27,12 @@ class Membership {
   final Connection _connection;
   final int recent;
   final Json sampling;
-  final holders = Holders();
+  final handles = Handles();
   late var reader = Reader(_emit);
   var viewer = Viewer();
   final _retry = Alarm();
 
-  /// The outcome of the next join, if a holder waits for it.
+  /// The outcome of the next join, if a handle waits for it.
   Completer<void>? _outcome;
 
   /// The session that has been sent a join, and the one that has accepted it.
@@ -51,14 +51,14 @@ class Membership {
   /// Why there is no connection, as the end of an error message.
   String get cause => _connection.cause;
 
-  /// Adds a holder. Its events begin with what the others already know.
-  EventQueue hold({required int recent, required bool reactions}) {
+  /// Adds a handle. Its events begin with what the others already know.
+  EventQueue open({required int recent, required bool reactions}) {
     if (reactions && !_watchesReactions) {
       _watchesReactions = true;
       if (session case final session?) _watch(session, 0);
     }
 
-    return holders.add([
+    return handles.add([
       if (reader.seq != null) ...[
         StateEvent(reader.state),
         PresenceEvent(reader.members)
@@ -137,7 +137,7 @@ class Membership {
   }
 
   void close(BarrageException error) {
-    holders.close();
+    handles.close();
     if (_closed) return;
     _closed = true;
     refusal = error;
@@ -161,7 +161,7 @@ class Membership {
 
   void _emit(RoomEvent event) {
     if (event is MessageEvent) viewer.sawMessage(event.message);
-    holders.emit(event);
+    handles.emit(event);
   }
 
   void _settle([BarrageException? error]) {

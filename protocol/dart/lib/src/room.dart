@@ -37,7 +37,7 @@ abstract interface class Room {
   /// Adds [count] reactions. It is never retried, so it fails while offline.
   Future<void> react(String kind, {int count = 1});
 
-  /// Ends [events], and leaves the room unless it has other holders. Pending
+  /// Ends [events], and leaves the room unless it has other handles. Pending
   /// publishes continue.
   void leave();
 }

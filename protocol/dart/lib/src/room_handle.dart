@@ -14,7 +14,7 @@ import 'outbox.dart';
 import 'room.dart';
 import 'room_state.dart';
 
-/// One holder's share of a room, such as a page's. It can be used, and left,
+/// One caller's share of a room, such as a page's. It can be used, and left,
 /// before the room is joined. Until then, [state] allows nothing.
 abstract final class RoomHandle implements Room {
   /// Completes when the user is in the room, at once if that is so already.
@@ -26,7 +26,7 @@ abstract final class RoomHandle implements Room {
 
 // Apps may implement [Room] in their tests, so it cannot get more members. The
 // extensions below work only with the rooms of a real client.
-HeldRoom _held(Room room) => room is HeldRoom
+OpenRoom _open(Room room) => room is OpenRoom
     ? room
     : throw UnsupportedError('this call needs a room of a BarrageClient');
 
@@ -36,7 +36,7 @@ extension RoomReplies on Room {
   Future<Published> reply(int seq, String text,
       {String kind = '', List<int>? data, String? key, String? traceparent}) {
     if (seq < 1) throw RangeError.range(seq, 1, null, 'seq');
-    return _held(this).publish(text,
+    return _open(this).publish(text,
         kind: kind,
         data: data,
         key: key,
@@ -51,13 +51,13 @@ extension RoomModeration on Room {
   /// [HistoryPage.nextFrom] while there are more, even after an empty page.
   Future<HistoryPage> historyOf(String user, {int? from, int limit = 50}) {
     if (user.isEmpty) throw ArgumentError.value(user, 'user', 'is empty');
-    return _held(this).history(from: from, limit: limit, user: user);
+    return _open(this).history(from: from, limit: limit, user: user);
   }
 }
 
 /// Turns the application's calls on a [Room] into commands.
-final class HeldRoom implements RoomHandle {
-  HeldRoom(this._membership, this._events, this._outbox, this._timeout,
+final class OpenRoom implements RoomHandle {
+  OpenRoom(this._membership, this._events, this._outbox, this._timeout,
       this._onLeave);
 
   final Membership _membership;

@@ -21,7 +21,7 @@ export class Draft {
       const stored = JSON.parse(sessionStorage.getItem(this.storageKey) ?? "{}");
       if (typeof stored.text === "string") this.value = stored;
     } catch {
-      // Storage is blocked, or holds foreign data.
+      // Storage is blocked, or contains foreign data.
     }
   }
 

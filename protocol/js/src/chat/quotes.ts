@@ -1,4 +1,4 @@
-// Finds the messages that replies refer to. A reply holds only a seq, so a deleted message is never quoted.
+// Finds the messages that replies refer to. A reply contains only a seq, so a deleted message is never quoted.
 import type { Message, Room } from "../index.js";
 
 export type Quote = Message | "deleted" | "unknown";

@@ -1,5 +1,5 @@
 // The comments that a track knows, from HTTP answers and from its room. They may arrive twice, and in any order: a cached answer
-// can hold a comment whose retraction has already arrived.
+// can contain a comment whose retraction has already arrived.
 import type { Danmaku } from "../types.js";
 import type { TrackComment } from "./types.js";
 

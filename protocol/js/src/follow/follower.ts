@@ -1,4 +1,4 @@
-// Holds a room's messages in a queue until the player reaches their time. Near the live edge, the queue is fed by what the room
+// Buffers a room's messages in a queue until the player reaches their time. Near the live edge, the queue is fed by what the room
 // receives. After a seek, and while the queue is behind the room, it is fed from history.
 import type { Delayer, Delivery, Screen } from "../delay.js";
 import { afterRetraction } from "../room/message.js";
@@ -16,7 +16,7 @@ const seekForward = 10_000;
 const historyRetryDelay = 10_000;
 /** The queue length at which the next page is fetched. */
 const lowWater = 50;
-/** The maximum queue length. Later messages are read from history when there is room for them. */
+/** The maximum queue length. Later messages are read from history when there is space for them. */
 const maxWaiting = 5000;
 
 const lastSeqOf = ({ message, gap }: Delivery<unknown>) => (message ? message.seq : (gap.last ?? 0));
@@ -34,7 +34,7 @@ export class Follower<T> implements Delayer<T> {
    * the player reports a date, and `noDate` (Infinity, so everything is due) if it reports none for a while.
    */
   private playerTime = notStarted;
-  /** The viewer has chosen a time in the past. Otherwise a player that falls behind holds chat back for a minute at most. */
+  /** The viewer has chosen a time in the past. Otherwise a player that falls behind delays chat for a minute at most. */
   private playsRecording = false;
   /** The queue must be loaded again from history, around the player's time. */
   private seekWanted = false;
@@ -283,7 +283,7 @@ export class Follower<T> implements Delayer<T> {
     return messages.filter(({ retracts }) => !retracts).map((message) => ({ message, live: message.time > this.playerTime }));
   }
 
-  /** Inserts consecutive messages into the queue by seq, replacing any that it has. The queue may also hold earlier ones. */
+  /** Inserts consecutive messages into the queue by seq, replacing any that it has. The queue may also contain earlier ones. */
   private enqueue(messages: readonly Message<T>[]): void {
     const [first] = messages;
     if (!first) return;

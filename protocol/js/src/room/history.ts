@@ -29,7 +29,7 @@ export class History<T> {
     return nextFrom ? { ...page, next: nextFrom + 1 } : page;
   }
 
-  /** Like `page`, but returns undefined if history no longer holds the start of the page. */
+  /** Like `page`, but returns undefined if history no longer retains the start of the page. */
   async pageIfKept(query: wire.History, deadline: Deadline): Promise<Page<T> | undefined> {
     try {
       return await this.page(query, deadline);

@@ -130,7 +130,7 @@ export class Lines<T> {
     return removed;
   }
 
-  /** Makes room for older lines, and keeps them while the next messages arrive. */
+  /** Makes space for older lines, and keeps them while the next messages arrive. */
   grow(older: number): void {
     if (!this.full) this.limit = Math.max(this.keep, this.lines.length + older + maxNewer);
   }

@@ -11,7 +11,7 @@ import type { History } from "./history.js";
 import { hasContent } from "./message.js";
 import type { View } from "./view.js";
 
-/** The end of a page that holds at most `wanted` messages with content. */
+/** The end of a page that contains at most `wanted` messages with content. */
 function newest<T>(messages: readonly Message<T>[], wanted: number): readonly Message<T>[] {
   const readable = messages.filter(hasContent);
   const first = readable.length > wanted ? readable[readable.length - wanted] : undefined;
@@ -44,7 +44,7 @@ export class Pager<T> {
     return this.readOlder(limit, 1, deadline);
   }
 
-  /** Loads older messages if the list has little to read: after a wave of spam, or while `follow` holds the recent ones. */
+  /** Loads older messages if the list has little to read: after a wave of spam, or while `follow` delays the recent ones. */
   async fill(): Promise<void> {
     const { lines } = this.view.list;
     const wanted = Math.min(this.recent, lines.keep);

@@ -100,7 +100,7 @@ export class View<T> {
       } else if (message.gone === "retracted" || message.retracts) {
         const seq = message.retracts ?? message.seq;
         if (this.delivered.remove(seq)) this.retracted.add(seq);
-        if (seq > this.shownUpTo) this.list.retractions.add(message); // `follow` may be holding it
+        if (seq > this.shownUpTo) this.list.retractions.add(message); // `follow` may be delaying it
       }
     }
     this.reportRetracted();
@@ -181,7 +181,7 @@ export class View<T> {
 
   private add(message: Message<T>, live: boolean): void {
     const wasListed = !!this.list.lines.find(message.seq);
-    // While `follow` held the message, the user's own messages may have pushed the start of the list beyond it.
+    // While `follow` delayed the message, the user's own messages may have pushed the start of the list beyond it.
     // Adding it then would leave a hole between it and the rest of the list.
     const isPassed = message.epoch === this.list.epoch && message.seq < this.list.lines.cursor;
     if (wasListed || !isPassed) this.list.arrive([{ message }]);

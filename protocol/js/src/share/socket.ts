@@ -25,7 +25,7 @@ type TabMessage =
   | { type: "command"; from: string; owner: string; frame: string }
   /** From the owner. Without a frame, it only says that the owner is alive. */
   | { type: "deliver"; from: string; tabs: string[]; frame?: string }
-  /** The owner's edge is cut off. The tab must dial itself, because the same URL may lead to a working edge. */
+  /** The owner's edge is disconnected from core. The tab must dial itself, because the same URL may lead to a working edge. */
   | { type: "declined"; tab: string }
   | { type: "closed"; from: string; code?: number }
   | { type: "new owner"; from: string };

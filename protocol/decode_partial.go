@@ -10,17 +10,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// remains returns the readable parts of a well-formed frame with invalid content, which
+// decodePartially returns the readable parts of a well-formed frame with invalid content, which
 // are enough to refuse its command: the id and, for a publish, its room and order. It
 // returns nil if the frame has no valid id.
-func remains(enc Encoding, frame []byte) *wire.ClientFrame {
+func decodePartially(enc Encoding, frame []byte) *wire.ClientFrame {
 	var id, order uint64
 	var room string
 	var publish bool
 	if enc == JSON {
-		id, room, order, publish = remainsJSON(frame)
+		id, room, order, publish = decodeJSONPartially(frame)
 	} else {
-		id, room, order, publish = remainsProto(frame)
+		id, room, order, publish = decodeProtoPartially(frame)
 	}
 	if id == 0 || enc == JSON && id > MaxSeq {
 		return nil
@@ -33,9 +33,9 @@ func remains(enc Encoding, frame []byte) *wire.ClientFrame {
 	return f
 }
 
-// remainsJSON reads a frame that checkJSON found to be well formed. Fields that cannot be
+// decodeJSONPartially reads a frame that checkJSON found to be well formed. Fields that cannot be
 // read stay zero.
-func remainsJSON(frame []byte) (id uint64, room string, order uint64, publish bool) {
+func decodeJSONPartially(frame []byte) (id uint64, room string, order uint64, publish bool) {
 	var top, command map[string]json.RawMessage // maps, because struct fields match names in any case
 	_ = json.Unmarshal(frame, &top)
 	id, _ = strconv.ParseUint(string(top["id"]), 10, 64)
@@ -47,8 +47,8 @@ func remainsJSON(frame []byte) (id uint64, room string, order uint64, publish bo
 	return id, room, order, publish
 }
 
-// remainsProto reads a well-formed protobuf frame.
-func remainsProto(frame []byte) (id uint64, room string, order uint64, publish bool) {
+// decodeProtoPartially reads a well-formed protobuf frame.
+func decodeProtoPartially(frame []byte) (id uint64, room string, order uint64, publish bool) {
 	var body []byte
 	eachField(frame, func(tag byte, number uint64, bytes []byte) {
 		switch tag {

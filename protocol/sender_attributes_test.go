@@ -12,17 +12,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestFactsReachBothEncodingsAndAreNoPartOfTheBody(t *testing.T) {
+func TestSenderAttributesReachBothEncodingsAndAreNoPartOfTheBody(t *testing.T) {
 	body := protocol.AppendBody(nil, "ada", "Ada", "", "hi", nil)
 	for _, profile := range []*wire.Profile{
 		nil, {Badges: []string{"sub/12"}}, {Color: "#aabbcc"}, {Badges: []string{"a", "b"}, Color: "#aabbcc", Avatar: "/ada.png"},
 	} {
 		encoded, _ := proto.Marshal(profile)
-		facts := protocol.AppendFacts(nil, true, encoded)
-		if !protocol.ValidFacts(facts) || protocol.ValidFacts(append(facts[:len(facts):len(facts)], body...)) {
-			t.Errorf("%v: facts must be valid, and only without a body", profile)
+		attributes := protocol.AppendFacts(nil, true, encoded)
+		if !protocol.ValidFacts(attributes) || protocol.ValidFacts(append(attributes[:len(attributes):len(attributes)], body...)) {
+			t.Errorf("%v: sender attributes must be valid, and only without a body", profile)
 		}
-		record := protocol.AppendMarkedRecord(nil, 1, 2, protocol.RecordMark{Shadow: true}, append(facts, body...))
+		record := protocol.AppendMarkedRecord(nil, 1, 2, protocol.RecordMark{Shadow: true}, append(attributes, body...))
 		record, _ = protocol.AppendUnmarked(nil, record)
 		want := &wire.Message{Seq: 1, TimeMs: 2, Sender: "ada", Name: "Ada", Text: "hi", BackEnd: true, Profile: profile}
 

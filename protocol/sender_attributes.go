@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The facts of a message are the fields that the edge sets from the sender's token: back_end and
+// The sender attributes of a message are the fields that the edge sets from the sender's token: back_end and
 // profile, fields 14 and 15 of barrage.v1.Message. A stored record has them between its moderation mark
 // and its body. They are not part of the body, because a retry with a new token is still the same message.
 const (
@@ -12,7 +12,7 @@ const (
 	profileTag = 15<<3 | 2
 )
 
-// AppendFacts appends a message's facts. profile is an encoded barrage.v1.Profile, or empty.
+// AppendFacts appends a message's sender attributes. profile is an encoded barrage.v1.Profile, or empty.
 func AppendFacts(dst []byte, backEnd bool, profile []byte) []byte {
 	if backEnd {
 		dst = append(dst, backEndTag, 1)
@@ -20,16 +20,16 @@ func AppendFacts(dst []byte, backEnd bool, profile []byte) []byte {
 	return appendField(dst, profileTag, profile)
 }
 
-// ValidFacts reports whether facts have the form that AppendFacts gives them.
-func ValidFacts(facts []byte) bool {
-	backEnd, profile, rest, ok := consumeTokenFields(facts)
+// ValidFacts reports whether attributes are sender attributes in the form that AppendFacts gives them.
+func ValidFacts(attributes []byte) bool {
+	backEnd, profile, rest, ok := consumeSenderAttributes(attributes)
 	// The conversion to JSON serves only to validate the profile.
 	_, valid := appendProfileJSON(make([]byte, 0, 512), profile)
 	return ok && valid && len(rest) == 0 && len(profile) <= MaxProfile && (backEnd || len(profile) > 0)
 }
 
-// consumeTokenFields splits the facts from the body. b is a message after its mark.
-func consumeTokenFields(b []byte) (backEnd bool, profile, body []byte, ok bool) {
+// consumeSenderAttributes splits the sender attributes from the body. b is a message after its mark.
+func consumeSenderAttributes(b []byte) (backEnd bool, profile, body []byte, ok bool) {
 	backEnd, b = consumeFlag(b, backEndTag)
 	if len(b) > 0 && b[0] == profileTag {
 		profile, b, ok = consumeText(b)
@@ -40,9 +40,9 @@ func consumeTokenFields(b []byte) (backEnd bool, profile, body []byte, ok bool) 
 	return backEnd, profile, b, true
 }
 
-// appendFactsJSON appends the members for the facts with which b begins, each after a comma.
-func appendFactsJSON(dst, b []byte) ([]byte, bool) {
-	backEnd, profile, _, ok := consumeTokenFields(b)
+// appendSenderAttributesJSON appends the members for the sender attributes with which b begins, each after a comma.
+func appendSenderAttributesJSON(dst, b []byte) ([]byte, bool) {
+	backEnd, profile, _, ok := consumeSenderAttributes(b)
 	if backEnd {
 		dst = append(dst, `,"back_end":true`...)
 	}

@@ -1,9 +1,9 @@
-// Package guard describes the settings by which an edge decides who gets in and what is checked, and compares those of
-// two edges. Clients move between edges, so a guard that one edge lacks protects nothing.
+// Package access describes an edge's access settings, by which it decides who may connect and what is checked. It also
+// compares those of two edges. Clients move between edges, so a check that one edge lacks protects nothing.
 //
 // A description has no secrets. Keys appear as fingerprints. Of a service it says only that there is one, because its
-// URL may hold a password, and regions may reach it at different addresses.
-package guard
+// URL may contain a password, and regions may reach it at different addresses.
+package access
 
 import (
 	"crypto/sha256"

@@ -15,9 +15,9 @@ List<String> _listen(Player p, Room room) {
   return seen;
 }
 
-/// Several pages hold one room.
+/// Several pages open one room.
 final Tests holderTests = {
-  'a room is left with its last holder': scenario((p) {
+  'a room is left with its last handle': scenario((p) {
     p.script('{"play":"lobby"}');
     final second = p.start(() => p.app.client.join('lobby', recent: 1))();
     final seen = _listen(p, second as Room);
@@ -35,7 +35,7 @@ final Tests holderTests = {
     second.leave();
     p.script('{"client":{"leave":{"room":"lobby"}}}');
   }),
-  'holders share a pending join, and each can give it up': scenario((p) {
+  'handles share a pending join, and each can give it up': scenario((p) {
     final first = p.app.client.room('r');
     final givenUp = p.start(first.join);
     final second = p.start(() => p.app.client.join('r'));
@@ -56,7 +56,7 @@ final Tests holderTests = {
 {"wait":60000}''');
     expect((joined() as BarrageException).code, ErrorCode.forbidden);
   }),
-  'a later holder gets no retracted message': scenario((p) {
+  'a later handle gets no retracted message': scenario((p) {
     p.script('''
 {"play":"lobby"}
 {"server":{"batch":{"room":"lobby","messages":[{"seq":43,"retracts":42}]}}}''');
@@ -67,7 +67,7 @@ final Tests holderTests = {
     ('demoted', '{"room":{"room":"lobby","rights":{"role":"member"}}}'),
     ('signed out', '{"close":{"code":4301,"name":"unauthenticated"}}'),
   ])
-    'a later holder gets no shadowed message once a moderator is $change':
+    'a later handle gets no shadowed message once a moderator is $change':
         scenario((p) {
       p.script('''
 {"play":"lobby"}
@@ -79,7 +79,7 @@ final Tests holderTests = {
       expect(
           seen.where((event) => !event.endsWith('Event')).toList(), '[41, 42]');
     }),
-  "no holder gets the previous user's messages": scenario((p) {
+  "no handle gets the previous user's messages": scenario((p) {
     p.script('''
 {"play":"lobby"}
 {"server":{"batch":{"room":"lobby","messages":[{"seq":43,"shadow":true}]}}}''');

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -21,10 +21,10 @@ const (
 	maxSlowChange = 12 * time.Hour
 )
 
-// addGuards reports the lasting differences between edges, and the policies that edges cannot enforce. They are
+// addAccessSettings reports the lasting differences between edges, and the policies that edges cannot enforce. They are
 // problems of the whole cluster, because clients move between edges.
-func (l *list) addGuards(st *rpc.ClusterStatusResponse) {
-	edges := guard.Edges(st)
+func (l *list) addAccessSettings(st *rpc.ClusterStatusResponse) {
+	edges := access.Edges(st)
 	for _, d := range disagreements(edges) {
 		if d.lasts(st.GetState()) {
 			l.add("", "", EdgesDiffer.Because("%s", d))
@@ -35,7 +35,7 @@ func (l *list) addGuards(st *rpc.ClusterStatusResponse) {
 		l.add("", "", EdgesDiffer.Because("%s", text))
 	}
 
-	lacking := map[string][]guard.Edge{} // by setting
+	lacking := map[string][]access.Edge{} // by setting
 	patterns := map[string][]string{}
 	for _, edge := range edges {
 		for setting, asking := range edge.Set.Unenforced(st.GetState().GetPolicies()) {
@@ -44,13 +44,13 @@ func (l *list) addGuards(st *rpc.ClusterStatusResponse) {
 		}
 	}
 	for setting, edges := range lacking {
-		l.add("", "", PolicyNotEnforced.Because("the policy for %s needs %s, which is not set on %s", strings.Join(patterns[setting], ", "), setting, guard.Names(edges)))
+		l.add("", "", PolicyNotEnforced.Because("the policy for %s needs %s, which is not set on %s", strings.Join(patterns[setting], ", "), setting, access.Names(edges)))
 	}
 }
 
 // changes describes the differences between edges that a rolling change can explain.
 func changes(st *rpc.ClusterStatusResponse) (texts []string) {
-	edges := guard.Edges(st)
+	edges := access.Edges(st)
 	for _, d := range disagreements(edges) {
 		if !d.lasts(st.GetState()) {
 			texts = append(texts, d.String())
@@ -64,9 +64,9 @@ func changes(st *rpc.ClusterStatusResponse) (texts []string) {
 }
 
 // uncompared describes the edges of an older release, if they run beside edges that report. Such an edge may lack any
-// guard, and a core machine of that release follows no key rotation. age is the uptime of the oldest edge that reports.
-func uncompared(edges []guard.Edge) (text string, age time.Duration) {
-	var tooOld []guard.Edge
+// check, and a core machine of that release follows no key rotation. age is the uptime of the oldest edge that reports.
+func uncompared(edges []access.Edge) (text string, age time.Duration) {
+	var tooOld []access.Edge
 	var ages []time.Duration
 	for _, edge := range edges {
 		if edge.TooOld {
@@ -78,25 +78,25 @@ func uncompared(edges []guard.Edge) (text string, age time.Duration) {
 	if len(tooOld) == 0 || len(ages) == 0 {
 		return "", 0
 	}
-	text = fmt.Sprintf("the keys and checks of %s cannot be compared, because an older release does not report them; finish the upgrade", guard.Names(tooOld))
+	text = fmt.Sprintf("the keys and checks of %s cannot be compared, because an older release does not report them; finish the upgrade", access.Names(tooOld))
 	return text, slices.Max(ages)
 }
 
 // A disagreement is a setting in which edges differ.
 type disagreement struct {
 	setting string
-	groups  [][]guard.Edge // the edges of a group agree; there are at least two groups
+	groups  [][]access.Edge // the edges of a group agree; there are at least two groups
 }
 
 // disagreements returns the settings in which edges differ, sorted by name.
-func disagreements(edges []guard.Edge) (all []disagreement) {
-	groups := map[string][][]guard.Edge{} // by setting
+func disagreements(edges []access.Edge) (all []disagreement) {
+	groups := map[string][][]access.Edge{} // by setting
 	for _, edge := range edges {
 		for setting, values := range edge.Set.Compared() {
-			own := guard.Set{setting: values}
-			i := slices.IndexFunc(groups[setting], func(group []guard.Edge) bool { return len(own.Compare(group[0].Set)) == 0 })
+			own := access.Set{setting: values}
+			i := slices.IndexFunc(groups[setting], func(group []access.Edge) bool { return len(own.Compare(group[0].Set)) == 0 })
 			if i < 0 {
-				groups[setting] = append(groups[setting], []guard.Edge{edge})
+				groups[setting] = append(groups[setting], []access.Edge{edge})
 			} else {
 				groups[setting][i] = append(groups[setting][i], edge)
 			}
@@ -114,7 +114,7 @@ func disagreements(edges []guard.Edge) (all []disagreement) {
 func (d disagreement) String() string {
 	var parts []string
 	for _, group := range d.groups {
-		parts = append(parts, guard.Describe(group[0].Set[d.setting])+" on "+guard.Names(group))
+		parts = append(parts, access.Describe(group[0].Set[d.setting])+" on "+access.Names(group))
 	}
 	return fmt.Sprintf("edges differ in %s: %s", d.setting, strings.Join(parts, "; "))
 }
@@ -137,7 +137,7 @@ func (d disagreement) lasts(state *rpc.ControlState) bool {
 
 	// Machines of "barrage serve" are not changed in waves.
 	mayBeWave := len(state.GetMachines()) == 0 && !d.splitsRegion()
-	if mayBeWave || d.setting == guard.FetchedKeys {
+	if mayBeWave || d.setting == access.FetchedKeys {
 		return age >= maxSlowChange
 	}
 	return age >= maxRollingChange || slices.Min(edgeAges) >= settledAfter

@@ -5,19 +5,19 @@ import 'events.dart';
 import 'limits.dart';
 import 'room_state.dart';
 
-/// The most events that are kept for later holders. In a sample, a gap may lie
+/// The most events that are kept for later handles. In a sample, a gap may lie
 /// between any two messages.
 const _maxLog = 2 * maxRecent;
 
-/// Passes a room's events to each of its holders. The edge sends the recent
-/// messages only once, so they are kept for holders that come later.
-class Holders {
+/// Passes a room's events to each of its handles. The edge sends the recent
+/// messages only once, so they are kept for handles that come later.
+class Handles {
   final _queues = <EventQueue>{};
   final _log = Queue<RoomEvent>();
 
   bool get isEmpty => _queues.isEmpty;
 
-  /// Adds a holder, whose events begin with [current] and up to [recent]
+  /// Adds a handle, whose events begin with [current] and up to [recent]
   /// earlier messages.
   EventQueue add(Iterable<RoomEvent> current, int recent) {
     final queue = EventQueue();

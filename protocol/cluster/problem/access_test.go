@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/cluster/guard"
+	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // withEdges returns a cluster with the edges e1, e2 and so on. Each is described by its region, the age of a setting and
-// its values, as in "eu 5m key1 key2". An edge with only a region runs a release that reports no guards.
+// its values, as in "eu 5m key1 key2". An edge with only a region runs a release that reports no access settings.
 func withEdges(t *testing.T, setting string, edges ...string) *rpc.ClusterStatusResponse {
 	st := cluster("abc", 0)
 	st.State.Edges = nil
@@ -32,8 +32,8 @@ func withEdges(t *testing.T, setting string, edges ...string) *rpc.ClusterStatus
 		if err != nil {
 			t.Fatal(err)
 		}
-		guards := []*rpc.Guard{{Setting: setting, Values: fields[2:], AgeS: uint32(age.Seconds())}}
-		known.Reports = append(known.Reports, &rpc.ProblemReport{Incarnation: incarnation, Guards: guards})
+		settings := []*rpc.Guard{{Setting: setting, Values: fields[2:], AgeS: uint32(age.Seconds())}}
+		known.Reports = append(known.Reports, &rpc.ProblemReport{Incarnation: incarnation, Guards: settings})
 	}
 	return st
 }
@@ -46,19 +46,19 @@ func TestOnlyLastingDifferencesAreProblems(t *testing.T) {
 		serve   bool
 		want    string
 	}{
-		"same":                       {guard.Hook, []string{"eu 9h set", "us 9h set"}, false, none},
-		"older release":              {guard.Hook, []string{"eu", "eu"}, true, none},
-		"upgrade":                    {guard.Hook, []string{"eu 9h set", "eu"}, true, changing},
-		"forgotten upgrade":          {guard.Hook, []string{"eu 13h set", "eu 1m set", "eu"}, true, lasting},
-		"rolling change":             {guard.Hook, []string{"eu 9h", "eu 20m set", "eu 30s set"}, false, changing},
-		"rolling change has stopped": {guard.Hook, []string{"eu 9h", "eu 20m set", "eu 3m set"}, false, lasting},
-		"new edges hide nothing":     {guard.Hook, []string{"eu 9h", "eu 2h set", "eu 30s set"}, false, lasting},
-		"soak of a wave":             {guard.Hook, []string{"eu 90h", "us 4h set"}, false, changing},
-		"forgotten region":           {guard.Hook, []string{"eu 90h", "us 13h set"}, false, lasting},
-		"machines in two regions":    {guard.Hook, []string{"eu 90h", "us 3m set"}, true, lasting},
-		"key sets overlap":           {guard.FetchedKeys, []string{"eu 90h a b", "eu 90h b c"}, false, none},
-		"key set is not fetched yet": {guard.FetchedKeys, []string{"eu 90h a", "eu 14m b"}, false, changing},
-		"other key set":              {guard.FetchedKeys, []string{"eu 90h a", "eu 90h b"}, false, lasting},
+		"same":                       {access.Hook, []string{"eu 9h set", "us 9h set"}, false, none},
+		"older release":              {access.Hook, []string{"eu", "eu"}, true, none},
+		"upgrade":                    {access.Hook, []string{"eu 9h set", "eu"}, true, changing},
+		"forgotten upgrade":          {access.Hook, []string{"eu 13h set", "eu 1m set", "eu"}, true, lasting},
+		"rolling change":             {access.Hook, []string{"eu 9h", "eu 20m set", "eu 30s set"}, false, changing},
+		"rolling change has stopped": {access.Hook, []string{"eu 9h", "eu 20m set", "eu 3m set"}, false, lasting},
+		"new edges hide nothing":     {access.Hook, []string{"eu 9h", "eu 2h set", "eu 30s set"}, false, lasting},
+		"soak of a wave":             {access.Hook, []string{"eu 90h", "us 4h set"}, false, changing},
+		"forgotten region":           {access.Hook, []string{"eu 90h", "us 13h set"}, false, lasting},
+		"machines in two regions":    {access.Hook, []string{"eu 90h", "us 3m set"}, true, lasting},
+		"key sets overlap":           {access.FetchedKeys, []string{"eu 90h a b", "eu 90h b c"}, false, none},
+		"key set is not fetched yet": {access.FetchedKeys, []string{"eu 90h a", "eu 14m b"}, false, changing},
+		"other key set":              {access.FetchedKeys, []string{"eu 90h a", "eu 90h b"}, false, lasting},
 	} {
 		st := withEdges(t, tc.setting, tc.edges...)
 		if tc.serve {
@@ -74,12 +74,12 @@ func TestOnlyLastingDifferencesAreProblems(t *testing.T) {
 	}
 }
 
-func TestGuardProblemsNameEdgesAndSetting(t *testing.T) {
-	st := withEdges(t, guard.Hook, "eu 13h set", "eu 1h", "eu 1h set", "eu")
+func TestAccessProblemsNameEdgesAndSetting(t *testing.T) {
+	st := withEdges(t, access.Hook, "eu 13h set", "eu 1h", "eu 1h set", "eu")
 	st.State.Policies = &rpc.Policies{Policies: []*rpc.Policy{{Pattern: "live:*", Hook: "open"}, {Pattern: "quiet:*", Hook: "off"}}}
 	// An earlier run of e1 is no longer attached, but its report is still kept.
 	known := st.GetNodes()[1].GetKnownProblems()
-	known.Reports = []*rpc.ProblemReport{{Source: "edge e1", Incarnation: 99, Guards: []*rpc.Guard{{Setting: guard.Hook, AgeS: 9999}}}}
+	known.Reports = []*rpc.ProblemReport{{Source: "edge e1", Incarnation: 99, Guards: []*rpc.Guard{{Setting: access.Hook, AgeS: 9999}}}}
 
 	var got []string
 	for _, item := range List(st, time.Unix(1000, 0)) {
@@ -97,7 +97,7 @@ func TestGuardProblemsNameEdgesAndSetting(t *testing.T) {
 }
 
 func TestEdgeThatHasYetToReportIsNotOlder(t *testing.T) {
-	st := withEdges(t, guard.Hook, "eu 13h set", "eu")
+	st := withEdges(t, access.Hook, "eu 13h set", "eu")
 	st.State.Edges[1].Level = rpc.Level
 
 	summary := Summarize(st, time.Unix(1000, 0))

@@ -1,4 +1,4 @@
-package guard
+package access
 
 import (
 	"fmt"
@@ -57,10 +57,10 @@ func Edges(status *rpc.ClusterStatusResponse) (edges []Edge) {
 
 	for _, attached := range status.GetState().GetEdges() {
 		edge := Edge{Name: attached.GetName(), Region: attached.GetRegion(), TooOld: attached.GetLevel() < rpc.LevelGuards}
-		if guards := reports[attached.GetIncarnation()]; guards != nil {
+		if settings := reports[attached.GetIncarnation()]; settings != nil {
 			edge.Set = Set{}
 			edge.Ages = map[string]time.Duration{}
-			for _, g := range guards {
+			for _, g := range settings {
 				edge.Set[g.GetSetting()] = g.GetValues()
 				edge.Ages[g.GetSetting()] = time.Duration(g.GetAgeS()) * time.Second
 			}
@@ -73,8 +73,8 @@ func Edges(status *rpc.ClusterStatusResponse) (edges []Edge) {
 }
 
 // uptime returns an edge's age in seconds. It is that of the settings that cannot change while the edge runs.
-func uptime(guards []*rpc.Guard) (seconds uint32) {
-	for _, g := range guards {
+func uptime(settings []*rpc.Guard) (seconds uint32) {
+	for _, g := range settings {
 		seconds = max(seconds, g.GetAgeS())
 	}
 	return seconds

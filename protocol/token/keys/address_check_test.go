@@ -7,20 +7,20 @@ import (
 
 // If a public name resolves to an internal address, the connection is refused.
 func TestAddressesThatAreNotConnectedTo(t *testing.T) {
-	public, err := NewGuarded("https://id.example.com/keys", nil, nil)
+	public, err := NewCheckedRemote("https://id.example.com/keys", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	local, err := NewGuarded("http://localhost:1/keys", nil, nil)
+	local, err := NewCheckedRemote("http://localhost:1/keys", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	inside, err := NewGuarded("https://id.auth.svc/keys", []string{"10.96.0.0/12", "169.254.20.10"}, nil)
+	inside, err := NewCheckedRemote("https://id.auth.svc/keys", []string{"10.96.0.0/12", "169.254.20.10"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		f       *Guarded
+		f       *CheckedRemote
 		address string
 		ok      bool
 	}{
@@ -59,11 +59,11 @@ func TestURLsThatAreRefused(t *testing.T) {
 		"", "keys", "http://id.example.com/keys", "ftp://id.example.com", "https://user:pw@id.example.com", "file:///etc/passwd",
 		"http://127.0.0.1.example.com/", "http://10.0.0.1/",
 	} {
-		if _, err := NewGuarded(u, nil, nil); err == nil {
+		if _, err := NewCheckedRemote(u, nil, nil); err == nil {
 			t.Errorf("%q was accepted", u)
 		}
 	}
-	if _, err := NewGuarded("https://x", []string{"everywhere"}, nil); err == nil {
+	if _, err := NewCheckedRemote("https://x", []string{"everywhere"}, nil); err == nil {
 		t.Error("an invalid network was accepted")
 	}
 }
