@@ -13,20 +13,20 @@ import (
 
 // hardware has the errors of a node's clocks.
 type hardware struct {
-	off  atomic.Int64 // error of the time of day, in nanoseconds
+	off  atomic.Int64 // error of the wall clock, in nanoseconds
 	fast atomic.Int64 // nanoseconds by which the counter has been moved forward
 }
 
 func (h *hardware) clock(boot string) replica.Clock {
 	start := time.Now()
 	return replica.Clock{
-		Day:   func() time.Time { return time.Now().Add(time.Duration(h.off.Load() + h.fast.Load())) },
+		Wall:  func() time.Time { return time.Now().Add(time.Duration(h.off.Load() + h.fast.Load())) },
 		Count: func() time.Duration { return time.Since(start) + time.Duration(h.fast.Load()) },
 		Boot:  boot,
 	}
 }
 
-// messageTime publishes a message and returns its time of day.
+// messageTime publishes a message and returns its wall-clock time.
 func (e *testEdge) messageTime(room, key string) time.Time {
 	e.t.Helper()
 	e.publish(room, "ann", key, "what time is it?")
@@ -94,7 +94,7 @@ func TestSingleNodeLeavesARebootUncounted(t *testing.T) {
 	}
 }
 
-// An edge knows the shard's time before it sends anything, and receives it with every response. Core's time of day does
+// An edge knows the shard's time before it sends anything, and receives it with every response. Core's wall clock does
 // not matter.
 func TestEdgesReceiveTheShardsTime(t *testing.T) {
 	c := startCluster(t, 1)

@@ -40,7 +40,7 @@ type cluster struct {
 	heartbeat   time.Duration
 	understands uint32 // the level that they support; 0: that of this version
 	levelAfter  time.Duration
-	hold        string // the file that holds the level
+	pinFile     string // the file that pins the level
 }
 
 type node struct {
@@ -104,7 +104,7 @@ func (c *cluster) config(i int) core.Config {
 	cfg := core.Default()
 	cfg.Node, cfg.Region, cfg.Data = fmt.Sprintf("n%d", i), fmt.Sprintf("r%d", i), filepath.Join(c.dir, fmt.Sprintf("n%d", i))
 	cfg.Listen, cfg.Shards, cfg.Heartbeat, cfg.Drain = "127.0.0.1:0", roomShards, c.heartbeat, 10*time.Second
-	cfg.Storage.Cache, cfg.LevelAfter, cfg.LevelHold = 4<<20, c.levelAfter, c.hold
+	cfg.Storage.Cache, cfg.LevelAfter, cfg.LevelHold = 4<<20, c.levelAfter, c.pinFile
 	if i == 1 {
 		cfg.Bootstrap = true
 	} else {

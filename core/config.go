@@ -48,7 +48,7 @@ type Config struct {
 	Log     ops.LogConfig `yaml:"log"`
 }
 
-// Storage holds the limits of a node's disk and cache.
+// Storage contains the limits of a node's disk and cache.
 type Storage struct {
 	Cache           config.Bytes  `yaml:"cache" help:"memory for the block cache of the state store"`
 	WriteTimeout    time.Duration `yaml:"write_timeout" help:"exit if a disk write takes longer, so that another node can lead"`

@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/datadir"
-	"github.com/barrage-im/barrage/core/memguard"
+	"github.com/barrage-im/barrage/core/memlimit"
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
@@ -67,7 +67,7 @@ type Core struct {
 	level       uint32 // the level that this node supports
 	server      *api.Server
 	node        *replica.Node
-	memory      *memguard.Guard
+	memory      *memlimit.Monitor
 	credentials *pki.Credentials
 
 	undoStartLimit func() // see memory.LimitDuringStart; may be nil
@@ -213,7 +213,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	ln = network.Listener(ln)
 	opts.Dial = network.Dial(opts.Dial)
 
-	c.memory, err = memguard.New(memguard.Config{
+	c.memory, err = memlimit.New(memlimit.Config{
 		Budget: int64(cfg.MemoryBudget), Shared: opts.SharesProcess, Runtime: opts.runtime, Estimate: func() (total, keys int64) { return c.node.Memory() },
 	}, opts.Log, opts.Registry)
 	if err != nil {
@@ -223,7 +223,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
 	server, err := api.New(api.Config{
 		Self: self, Cluster: clusterOf(c.member), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock, Extension: opts.Extension,
-		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return levelHoldReason(cfg.LevelHold) },
+		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return levelPinReason(cfg.LevelHold) },
 		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
 		Overrides:    cfg.Dial, AddressFile: filepath.Join(cfg.Data, addressbook.FileName),
 		Monitor:  monitor,

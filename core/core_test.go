@@ -190,7 +190,7 @@ func TestExpiredDeadlinesAreNotAppended(t *testing.T) {
 
 // Old edges do not know the shard's time. They send deadlines by their own clock, which may be wrong, so these
 // deadlines must be ignored.
-func TestDeadlinesByATimeOfDayDecideNothing(t *testing.T) {
+func TestDeadlinesByWallClockDecideNothing(t *testing.T) {
 	c := startCluster(t, 2)
 	for i, n := range c.nodes { // one node leads, the other one relays
 		e := c.attach(n, 7+uint64(i), 1)

@@ -4,8 +4,8 @@
 // # Shards
 //
 // Rooms are spread over shards. A shard is one Raft log and the state machine that the log drives, and a node has replicas
-// of all shards, or of those that the layout gives it. Shard 0, control, is on every node, and holds the cluster's own state: nodes, edges, placements, policies, filter
-// rules and webhooks. All other shards hold rooms.
+// of all shards, or of those that the layout gives it. Shard 0, control, is on every node, and stores the cluster's own state: nodes, edges, placements, policies, filter
+// rules and webhooks. All other shards store rooms.
 //
 // The state machines are pure: they have no clock, no I/O and no goroutines. The leader writes the time into each
 // entry, and an entry's effects are a value that the node acts on afterwards. A room shard never reads control. Its
@@ -44,12 +44,12 @@
 //	port      the one TLS port for gRPC and Raft; keeps other clusters out
 //	members   joining the cluster, removing a node, transferring leadership
 //	impact    what a change of the policies does to rooms, and whether it needs a confirmation
-//	reshard   splitting shards and moving replicas; plan decides what the placements need
+//	layout    splitting shards and moving replicas; plan decides what the placements need
 //	recovery  replacing a shard that has lost its quorum
 //	directory the leaders and replicas of the shards that this node does not have
 //	task      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
 //	health    whether this node can serve edges
-//	tracks    reads of tracks: their turns at the store, and their indexes in memory
+//	tracks    reads of tracks: their scheduler slots at the store, and their indexes in memory
 //	tracing   the spans of traced messages
 //	networks  what edges have learned for their adaptive heartbeats
 //	activity  live figures for the console: the edges' reports, and the busiest rooms

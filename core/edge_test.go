@@ -20,7 +20,7 @@ import (
 type testEdge struct {
 	t       testing.TB
 	shard   uint32
-	old     bool // sends deadlines by its own time of day
+	old     bool // sends deadlines by its own wall clock
 	stream  grpc.BidiStreamingClient[rpc.AttachRequest, rpc.AttachResponse]
 	welcome *rpc.Welcome
 	ended   chan error
@@ -66,8 +66,8 @@ func (c *cluster) attach(n *node, incarnation uint64, shard uint32) *testEdge {
 // again starts the next generation with a lease and all unanswered commands.
 func (e *testEdge) again() {
 	e.generation++
-	reshard := max(rpc.NewestReshard(e.welcome.GetState()), rpc.NewestReshard(e.state))
-	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000, Cut: reshard}}})
+	split := max(rpc.NewestReshard(e.welcome.GetState()), rpc.NewestReshard(e.state))
+	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000, Cut: split}}})
 	e.outstanding = append([][]byte{lease}, e.outstanding...)
 	e.next = uint64(len(e.outstanding)) + 1
 	e.propose(1, e.outstanding)

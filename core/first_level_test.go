@@ -8,17 +8,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestNewClusterIsReadyAtItsFirstLevelUnlessThatIsHeld(t *testing.T) {
+func TestNewClusterIsReadyAtItsFirstLevelUnlessThatIsPinned(t *testing.T) {
 	t.Parallel()
 	for reason, want := range map[string]uint32{"": rpc.Level, "a rollout": 1} {
 		c := startCluster(t, 0)
-		c.hold = filepath.Join(t.TempDir(), "hold")
-		if err := os.WriteFile(c.hold, []byte(reason), 0o600); err != nil {
+		c.pinFile = filepath.Join(t.TempDir(), "pin")
+		if err := os.WriteFile(c.pinFile, []byte(reason), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		c.add()
 		if got := c.nodes[0].Shard(1).Level(); got != want {
-			t.Errorf("hold %q: ready at level %d, want %d", reason, got, want)
+			t.Errorf("pin %q: ready at level %d, want %d", reason, got, want)
 		}
 	}
 }

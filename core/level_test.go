@@ -64,7 +64,7 @@ func (c *cluster) upgrade(n *node) {
 	c.restart(n)
 }
 
-func TestLevelIsHeldAndReleased(t *testing.T) {
+func TestLevelIsPinnedAndReleased(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 0)
@@ -114,7 +114,7 @@ func TestLevelIsHeldAndReleased(t *testing.T) {
 	})
 }
 
-// An operator must be able to go back to the old version without holding the level first.
+// An operator must be able to go back to the old version without pinning the level first.
 func TestNewVersionRunsForWhileBeforeLevelRises(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
@@ -153,21 +153,21 @@ func TestLevelIsRaisedOnlyByLeader(t *testing.T) {
 	}
 }
 
-// A rollout holds the level with a file that the core nodes have from the start. An operator's release does not
+// A rollout pins the level with a file that the core nodes have from the start. An operator's release does not
 // override it.
-func TestRolloutHoldsLevel(t *testing.T) {
+func TestRolloutPinsLevel(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	hold := filepath.Join(t.TempDir(), "hold")
+	pinFile := filepath.Join(t.TempDir(), "pin")
 	write := func(why string) {
 		t.Helper()
-		if err := os.WriteFile(hold, []byte(why), 0o600); err != nil {
+		if err := os.WriteFile(pinFile, []byte(why), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write("the rollout of 1.5.0 is under way\n")
 	c := startCluster(t, 0)
-	c.understands, c.levelAfter, c.hold = 1, time.Hour, hold
+	c.understands, c.levelAfter, c.pinFile = 1, time.Hour, pinFile
 	n := c.add()
 	c.upgrade(n)
 	op := c.operator(n)
@@ -181,11 +181,11 @@ func TestRolloutHoldsLevel(t *testing.T) {
 	began, _ := n.ShardTime(1)
 	eventually(t, "two more checks of the nodes", func() bool { ms, _ := n.ShardTime(1); return ms > began+2500 })
 	if got := c.levels(); !slices.Equal(got, []uint32{1}) {
-		t.Errorf("the level is %v although it is held", got)
+		t.Errorf("the level is %v although it is pinned", got)
 	}
 	write("")
 	c.awaitLevel(rpc.Level)
-	if err := os.Remove(hold); err != nil {
+	if err := os.Remove(pinFile); err != nil {
 		t.Fatal(err)
 	}
 	if out := c.command(n, "level"); out != fmt.Sprintf("level %d\n", rpc.Level) {

@@ -61,7 +61,7 @@ func (c *cluster) history(n *node, room string, head uint64) []*wire.Message {
 	return decodeBatch(c.t, page.GetRecords()).GetMessages()
 }
 
-func TestModerationHoldsAfterTheLeaderIsLost(t *testing.T) {
+func TestModerationPersistsAfterTheLeaderIsLost(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -115,7 +115,7 @@ func TestModerationHoldsAfterTheLeaderIsLost(t *testing.T) {
 	}
 }
 
-// checkModerated checks on one node the results of TestModerationHoldsAfterTheLeaderIsLost.
+// checkModerated checks on one node the results of TestModerationPersistsAfterTheLeaderIsLost.
 func (c *cluster) checkModerated(n *node, room string) {
 	t := c.t
 	t.Helper()

@@ -84,7 +84,7 @@ func TestLastCopyIsNeitherRemovedNorReplaced(t *testing.T) {
 	c.shows(jp, "jp-a", "ann one")
 }
 
-func TestConfinementHoldsForLaterNodes(t *testing.T) {
+func TestConfinementAppliesToLaterNodes(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, marked := startRegions(t, "jp"), crand.Text()

@@ -94,7 +94,7 @@ func governProcessors(ctx context.Context, work <-chan struct{}) {
 	}
 }
 
-// A loadMeter holds the process's totals at its last reading.
+// A loadMeter keeps the process's totals at its last reading.
 type loadMeter struct {
 	at               time.Time
 	cpu              time.Duration

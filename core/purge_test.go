@@ -24,7 +24,7 @@ func brief(messages []*wire.Message) (list []string) {
 	return list
 }
 
-func TestPurgeHoldsAfterLeaderIsLost(t *testing.T) {
+func TestPurgePersistsAfterLeaderIsLost(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)

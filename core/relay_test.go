@@ -29,7 +29,7 @@ func TestStatusDoesNotBlameLinkForBackoff(t *testing.T) {
 	c.start(asked)
 
 	operator := c.operator(asked)
-	eventually(t, "the status names the cut link", func() bool {
+	eventually(t, "the status names the broken link", func() bool {
 		status, _ := operator.ClusterStatus(t.Context(), &rpc.StatusRequest{})
 		return len(status.GetRelayed()) == 1
 	})

@@ -68,7 +68,7 @@ func TestRestoreFindsEachRoomsShardByNewestRoutes(t *testing.T) {
 	}
 }
 
-func TestRestorePublishesReshardThatWasCarriedOut(t *testing.T) {
+func TestRestorePublishesSplitThatWasCarriedOut(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, planned := startRegions(t, "eu", "eu", "eu"), filepath.Join(t.TempDir(), "planned")

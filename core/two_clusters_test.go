@@ -388,9 +388,9 @@ func TestLevelWaitsForEdges(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 0)
-	c.understands, c.hold = rpc.LevelClusterID-1, filepath.Join(t.TempDir(), "hold")
+	c.understands, c.pinFile = rpc.LevelClusterID-1, filepath.Join(t.TempDir(), "pin")
 	n := c.add()
-	if err := os.WriteFile(c.hold, []byte("until the edge is there"), 0o600); err != nil {
+	if err := os.WriteFile(c.pinFile, []byte("until the edge is there"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c.upgrade(n)
@@ -402,7 +402,7 @@ func TestLevelWaitsForEdges(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the edge is attached", func() bool { state, _ := n.State(); return len(state.GetEdges()) == 1 })
-	if err := os.Remove(c.hold); err != nil {
+	if err := os.Remove(c.pinFile); err != nil {
 		t.Fatal(err)
 	}
 	began, _ := n.ShardTime(1)

@@ -14,15 +14,16 @@ import (
 
 const (
 	maxProblemReport = 16 << 10  // bytes
-	maxProblemBytes  = 128 << 10 // of all problems, and again of all guards; the statuses of all nodes must fit into one response
+	maxProblemBytes  = 128 << 10 // of all problems, and again of all access settings; the statuses of all nodes must fit into one response
 )
 
 var problemLimits = limits{capacity: maxProblemBytes, ttl: problem.ReportStale}
 
 // Problems are the newest problem reports of other processes. The zero value is ready to use.
 type Problems struct {
-	// Both are by region and source. Every edge reports guards, so they are kept apart, and cannot crowd out problems.
-	reports, guards reportStore
+	// Both are by region and source. Every edge reports access settings, so they are kept apart, and cannot crowd out
+	// problems.
+	reports, accessSettings reportStore
 }
 
 type reportStore = store[[2]string, *rpc.ProblemReport]
@@ -34,8 +35,8 @@ func (p *Problems) Record(in *rpc.ProblemReport, now time.Time) error {
 		return problemsErr
 	}
 
-	guards := &rpc.ProblemReport{Source: in.GetSource(), Region: in.GetRegion(), Incarnation: in.GetIncarnation(), Guards: in.GetGuards()}
-	return cmp.Or(problemsErr, record(&p.guards, guards, now))
+	accessSettings := &rpc.ProblemReport{Source: in.GetSource(), Region: in.GetRegion(), Incarnation: in.GetIncarnation(), Guards: in.GetGuards()}
+	return cmp.Or(problemsErr, record(&p.accessSettings, accessSettings, now))
 }
 
 func record(reports *reportStore, in *rpc.ProblemReport, now time.Time) error {
@@ -53,7 +54,7 @@ func record(reports *reportStore, in *rpc.ProblemReport, now time.Time) error {
 
 // Fresh returns the reports that still count. They are shared and read only.
 func (p *Problems) Fresh(now time.Time) (all []*rpc.ProblemReport) {
-	for _, stored := range append(p.reports.fresh(now, problemLimits), p.guards.fresh(now, problemLimits)...) {
+	for _, stored := range append(p.reports.fresh(now, problemLimits), p.accessSettings.fresh(now, problemLimits)...) {
 		all = append(all, stored.report)
 	}
 	return all

@@ -42,7 +42,7 @@ func (a *activityService) Read(context.Context, *rpc.ActivityRequest) (*rpc.Node
 		now, _ := shard.Time()
 		out.Rooms = append(out.Rooms, slices.DeleteFunc(a.rooms.Of(shard.ID()).Busiest(now), func(r *rpc.RoomActivity) bool {
 			id, _ := rpc.ShardOf(state, r.GetRoom())
-			return id != shard.ID() // a reshard has just taken the room
+			return id != shard.ID() // a split has just taken the room
 		})...)
 	}
 

@@ -34,7 +34,7 @@ func closeParts(parts []backupPart) {
 	}
 }
 
-// freezeAll takes a snapshot of every shard, and returns them with control first. If a reshard happens meanwhile, it
+// freezeAll takes a snapshot of every shard, and returns them with control first. If a split happens meanwhile, it
 // starts again, so that the rooms are where the routes in control's snapshot say they are.
 func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts []backupPart, _ error) {
 	if s.shards.State().GetCluster() == "" {

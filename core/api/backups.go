@@ -39,7 +39,7 @@ func (b backupService) Take(req *rpc.BackupRequest, stream rpc.Backups_TakeServe
 	defer cancel()
 	h := backup.Header{
 		Version: s.cfg.Self.GetVersion(), Node: s.cfg.Self.GetId(), Cluster: s.cfg.Cluster.ID, RenewedFrom: s.cfg.Cluster.RenewedFrom,
-		Content: backup.All, Time: s.cfg.Clock.Day().UTC(),
+		Content: backup.All, Time: s.cfg.Clock.Wall().UTC(),
 	}
 	if req.GetSettingsOnly() {
 		h.Content = backup.Settings

@@ -93,7 +93,7 @@ func (d roomDeleter) applyTo(ctx context.Context, name string) *rpc.ModerateResp
 	m := proto.CloneOf(d.command)
 	m.Room = name
 	m.Repeats = nil
-	m.DeadlineMs = d.s.cfg.Clock.Day().Add(deleteStepTimeout).UnixMilli() // a delayed command must not delete newer messages
+	m.DeadlineMs = d.s.cfg.Clock.Wall().Add(deleteStepTimeout).UnixMilli() // a delayed command must not delete newer messages
 	res := d.s.callLeader(ctx, m)
 
 	// Here BadArgument means that the shard has not reached the cluster's level yet, which it soon will.

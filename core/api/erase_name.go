@@ -65,7 +65,7 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 		}
 		calls.Wait()
 
-		// Fenced means that a reshard has happened meanwhile. A shard that was not asked may now have some of the events,
+		// Fenced means that a split has happened meanwhile. A shard that was not asked may now have some of the events,
 		// so start again with the new routes. Every other outcome is final.
 		if refusal := cmp.Or(refusals...); refusal == nil || refusal.Code != protocol.Fenced {
 			return note, refusal

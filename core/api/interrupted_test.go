@@ -50,7 +50,7 @@ func publishThrough(t *testing.T, shard *replica.Shard, edge uint64) {
 		keyspace.Encode(&rpc.Command{Op: &rpc.Command_Publish{Publish: publish}}),
 	)
 	applied := make(chan error, 1)
-	shard.Submit(room.AppendSection(nil, edge, 1, 1, commands), func(_ int, _ any, err error) { applied <- err })
+	shard.Submit(room.AppendEdgeBatch(nil, edge, 1, 1, commands), func(_ int, _ any, err error) { applied <- err })
 	if err := <-applied; err != nil {
 		t.Fatal(err)
 	}
@@ -70,19 +70,19 @@ func briefly(t *testing.T) context.Context {
 	return ctx
 }
 
-// The shard has carried out a reshard that the node's routes do not have yet.
+// The shard has carried out a split that the node's routes do not have yet.
 func TestCallsWithOutdatedRoutesAreRefused(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	s, shard := startWithMessage(t)
-	reshard := &rpc.Cut{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "moved", Moves: true}}}
-	submit(t, shard, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: &rpc.CutShard{Cut: reshard}}})
+	split := &rpc.Cut{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "moved", Moves: true}}}
+	submit(t, shard, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: &rpc.CutShard{Cut: split}}})
 
 	t.Run("list rooms", func(t *testing.T) {
-		for callersReshard := range uint64(2) {
-			query := &rpc.ShardQuery{Shard: 1, Cut: callersReshard, Query: &rpc.ShardQuery_Names{Names: &rpc.ListRoomsRequest{Pattern: "*", Limit: 1}}}
+		for callersSplit := range uint64(2) {
+			query := &rpc.ShardQuery{Shard: 1, Cut: callersSplit, Query: &rpc.ShardQuery_Names{Names: &rpc.ListRoomsRequest{Pattern: "*", Limit: 1}}}
 			if _, err := (peerService{s: s}).QueryShard(t.Context(), query); !errors.Is(err, errReroute) {
-				t.Errorf("the caller knows reshard %d: got %v, want %v", callersReshard, err, errReroute)
+				t.Errorf("the caller knows split %d: got %v, want %v", callersSplit, err, errReroute)
 			}
 		}
 	})
@@ -95,7 +95,7 @@ func TestCallsWithOutdatedRoutesAreRefused(t *testing.T) {
 	})
 
 	t.Run("moderate", func(t *testing.T) {
-		res, err := s.moderateHere(t.Context(), &rpc.Moderate{Room: "moved", Action: protocol.Report, Seq: 1, Actor: "bob", Cut: reshard.Id})
+		res, err := s.moderateHere(t.Context(), &rpc.Moderate{Room: "moved", Action: protocol.Report, Seq: 1, Actor: "bob", Cut: split.Id})
 		if protocol.Code(res.GetCode()) != protocol.Fenced {
 			t.Errorf("got %v, %v; want fenced", res, err)
 		}

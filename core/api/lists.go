@@ -195,7 +195,7 @@ func (s *Server) glance(shard *replica.Shard, name, user string) *rpc.RoomGlance
 	}
 
 	out.Ban = s.ban(shard, &info, user, uint32(rpc.Rank_MEMBER))
-	if info.Configured {
+	if info.HasSettings {
 		shard.View(func(_ machine.Machine, r machine.Reader) {
 			stored, err := settings.Read(r, name)
 			out.Appointed = slices.Contains(stored.GetSettings().GetModerators(), user)
@@ -212,7 +212,7 @@ func (s *Server) listIn(shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnsw
 	req := cmp.Or(q.GetList(), q.GetNames())
 	state := s.shards.State()
 
-	// Cut is the newest reshard that the caller knows. If this node's differs, they disagree on which rooms the shard has.
+	// Cut is the newest split that the caller knows. If this node's differs, they disagree on which rooms the shard has.
 	if rpc.NewestReshard(state) != q.GetCut() {
 		return nil, errReroute
 	}
@@ -230,7 +230,7 @@ func (s *Server) listIn(shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnsw
 				return false
 			}
 			id, _ := rpc.ShardOf(state, name)
-			return id == shard.ID() // a replica that is behind still has the rooms that a reshard has taken
+			return id == shard.ID() // a replica that is behind still has the rooms that a split has taken
 		})
 	})
 

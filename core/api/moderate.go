@@ -92,7 +92,7 @@ func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRes
 // callLeader sends a moderation to the leader of its room's shard. It retries while there is no leader, because applying
 // the command twice is harmless.
 func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
-	deadline := m.GetDeadlineMs() // by the time of day
+	deadline := m.GetDeadlineMs() // by the wall clock
 	feature := featureOf(m)
 
 	for {
@@ -112,9 +112,9 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 			}
 		}
 
-		// The shard checks the deadline against its own time, which can differ from the time of day.
+		// The shard checks the deadline against its own time, which can differ from the wall-clock time.
 		if shardTime, _ := s.directory.Time(id); deadline != 0 && shardTime != 0 {
-			m.DeadlineMs = deadline + shardTime - s.cfg.Clock.Day().UnixMilli()
+			m.DeadlineMs = deadline + shardTime - s.cfg.Clock.Wall().UnixMilli()
 		}
 
 		m.Cut = rpc.NewestReshard(state)
@@ -175,15 +175,15 @@ func (s *Server) moderateHere(ctx context.Context, m *rpc.Moderate) (*rpc.Result
 		return &rpc.Result{Code: uint32(protocol.NotLeader)}, nil
 	}
 
-	// Cut is the newest reshard that was known when the command was routed. Both the sender and this node have routed it,
+	// Cut is the newest split that was known when the command was routed. Both the sender and this node have routed it,
 	// so use the older of their two values.
 	m.Cut = min(m.GetCut(), rpc.NewestReshard(state))
 
 	code, err := s.copyMessage(ctx, shard, m)
 	if err != nil || code != protocol.OK {
 		// The message may be missing only because its room has moved. Then the sender must route again.
-		resharded := shards.LastReshard(shard) > m.GetCut() || rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state)
-		if resharded {
+		wasSplit := shards.LastSplit(shard) > m.GetCut() || rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state)
+		if wasSplit {
 			return &rpc.Result{Code: uint32(protocol.Fenced)}, nil
 		}
 		return &rpc.Result{Code: uint32(code)}, err

@@ -36,7 +36,7 @@ func (s *Server) status() *rpc.NodeStatus {
 		if shard.ID() != shards.ControlID {
 			shards.ViewRooms(shard, func(rooms *room.Shard) {
 				st.Rooms = uint64(rooms.Len())
-				st.AppliedMs = rooms.Day()
+				st.AppliedMs = rooms.WallTimeMS()
 			})
 		}
 		out.Shards = append(out.Shards, st)
@@ -118,7 +118,7 @@ func (s *Server) callAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreacha
 
 func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
 	survive := s.shards.Survives(shard)
-	objectives := s.shards.Objectives(shard, s.directory.Current, time.UnixMilli(info.CreatedMS), s.cfg.Clock.Day())
+	objectives := s.shards.Objectives(shard, s.directory.Current, time.UnixMilli(info.CreatedMS), s.cfg.Clock.Wall())
 	leader, _, _ := shard.Leader()
 	placement := rpc.PlacementOf(s.shards.State(), shard.ID())
 

@@ -15,7 +15,7 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 	if err := rpc.FeaturePatternSanctions.Require(s.shards.State().GetLevel()); err != nil {
 		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
 	}
-	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
+	if now := s.cfg.Clock.Wall().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
 		return moderateResponse(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil
 	}
 
@@ -26,7 +26,7 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 
 	out := &rpc.Result{Code: res.GetCode(), Sanction: res.GetKept(), RetryAfterMs: res.GetRetryAfterMs()}
 	if out.Code == 0 {
-		out.TimeMs = s.cfg.Clock.Day().UnixMilli()
+		out.TimeMs = s.cfg.Clock.Wall().UnixMilli()
 	}
 	return moderateResponse(out, res.GetMessage()), nil
 }

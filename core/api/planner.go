@@ -83,8 +83,8 @@ func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *
 
 		// Count again only if a split has kept shards from being counted, and there is time left.
 		current := p.s.shards.State()
-		onlyResharded := rpc.NewestReshard(current) > rpc.NewestReshard(before) && control.Basis(current) == control.Basis(before)
-		if len(preview.Impact.UncountedShards) == 0 || !onlyResharded || timeLeft <= 0 {
+		onlySplit := rpc.NewestReshard(current) > rpc.NewestReshard(before) && control.Basis(current) == control.Basis(before)
+		if len(preview.Impact.UncountedShards) == 0 || !onlySplit || timeLeft <= 0 {
 			break
 		}
 		before = current

@@ -136,7 +136,7 @@ func (s *Server) headHere(ctx context.Context, req *rpc.HeadRequest) (res *rpc.H
 	code, err := s.asLeader(ctx, req.GetRoom(), func(shard *replica.Shard) error {
 		_, info, code := s.info(req.GetRoom())
 		res = &rpc.HeadResponse{
-			Code: uint32(code), Epoch: info.Epoch, Head: info.Head, First: info.First, Index: shard.LastIndex(), Shard: shard.ID(), Cut: shards.LastReshard(shard),
+			Code: uint32(code), Epoch: info.Epoch, Head: info.Head, First: info.First, Index: shard.LastIndex(), Shard: shard.ID(), Cut: shards.LastSplit(shard),
 		}
 		return nil
 	})

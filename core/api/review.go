@@ -84,7 +84,7 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 		err = shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
 			var refusal *protocol.Error
 			m.Epoch = info.Epoch
-			m.Message, refusal = msglog.ReadMessage(r, info.View, seq, s.cfg.Clock.Day().UnixMilli())
+			m.Message, refusal = msglog.ReadMessage(r, info.View, seq, s.cfg.Clock.Wall().UnixMilli())
 			if refusal != nil {
 				code = refusal.Code
 			}

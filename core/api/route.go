@@ -56,7 +56,7 @@ func (s *Server) route(ctx context.Context, method string, req any, handle grpc.
 
 		return s.atReplica(ctx, state, id, func(*replica.Shard) (err error) {
 			res, err = handle(ctx, req)
-			// The handler looks up the shard by itself, so after a reshard it may have read another one.
+			// The handler looks up the shard by itself, so after a split it may have read another one.
 			if rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state) {
 				return errReroute
 			}
@@ -156,16 +156,16 @@ func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint
 	return err
 }
 
-// fenced calls read with this node's replica of a room shard. knownReshard is the newest reshard in the routes that led to
+// fenced calls read with this node's replica of a room shard. knownSplit is the newest split in the routes that led to
 // the shard. If the shard has carried out a newer one, or has left this node, the result must not be used, and fenced
 // returns errReroute.
-func (s *Server) fenced(id uint32, knownReshard uint64, read func(*replica.Shard) error) error {
+func (s *Server) fenced(id uint32, knownSplit uint64, read func(*replica.Shard) error) error {
 	shard := s.shards.Serving(id)
 	if shard == nil || id == shards.ControlID {
 		return status.Errorf(codes.Unavailable, "core node %s does not serve shard %d", s.cfg.Self.GetId(), id)
 	}
 	err := read(shard)
-	if shards.Closed(shard) || shards.LastReshard(shard) > knownReshard {
+	if shards.Closed(shard) || shards.LastSplit(shard) > knownSplit {
 		return errReroute
 	}
 	return err
@@ -236,8 +236,8 @@ func (s *Server) asLeader(ctx context.Context, room string, read func(*replica.S
 	err := read(shard)
 
 	// The room may have left this replica during the read.
-	reshard := rpc.NewestReshard(state)
-	if shards.Closed(shard) || shards.LastReshard(shard) > reshard || rpc.NewestReshard(s.shards.State()) != reshard {
+	split := rpc.NewestReshard(state)
+	if shards.Closed(shard) || shards.LastSplit(shard) > split || rpc.NewestReshard(s.shards.State()) != split {
 		return protocol.NotLeader, nil
 	}
 	return protocol.OK, err

@@ -94,7 +94,7 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 	var behindMS int64
 	shards.ViewRooms(shard, func(rooms *room.Shard) {
 		state = rooms.Moderation(req.GetRoom())
-		behindMS = rooms.Day() - rooms.Time()
+		behindMS = rooms.WallTimeMS() - rooms.Time()
 	})
 	own := &rpc.Moderation{SlowModeMs: state.SlowModeMs()}
 
@@ -117,7 +117,7 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 // withCurrentEnds returns the sanctions of patterns as people must see them: see rpc.Sanction.WithCurrentEnd.
 func (s *Server) withCurrentEnds(patterns *rpc.PatternSanctions) *rpc.PatternSanctions {
 	var behindMS int64
-	s.shards.ViewControl(func(c *control.Control) { behindMS = c.Day() - c.Time() })
+	s.shards.ViewControl(func(c *control.Control) { behindMS = c.WallTimeMS() - c.Time() })
 
 	shown := &rpc.PatternSanctions{}
 	for _, sanction := range patterns.GetSanctions() {

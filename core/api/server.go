@@ -23,13 +23,13 @@ import (
 	"github.com/barrage-im/barrage/core/feed"
 	"github.com/barrage-im/barrage/core/health"
 	"github.com/barrage-im/barrage/core/lane"
+	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/networks"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/recovery"
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/reshard"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/core/task"
@@ -106,8 +106,8 @@ type Server struct {
 	activity  *activityService
 
 	staffReads  *task.Reads
-	coordinator *reshard.Coordinator
-	reconciler  *reshard.Reconciler
+	coordinator *layout.Coordinator
+	reconciler  *layout.Reconciler
 
 	shares   atomic.Pointer[share.Table]    // nil until followShares has run
 	headroom atomic.Pointer[headroom.Table] // likewise
@@ -150,7 +150,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.LevelPinnedBy, Statuses: s.callAll, Member: func() bool { return s.members.Member() },
 	}, s.shards, s.control, log, reg)
 	s.clocks = task.NewClocks(cfg.Clock, s.shards, s.peers, reg)
-	s.staffReads = task.NewReads(s.control.Change, cfg.Clock.Day, log)
+	s.staffReads = task.NewReads(s.control.Change, cfg.Clock.Wall, log)
 	s.tables = task.NewTables(s.shards, log)
 
 	s.members = members.New(members.Config{
@@ -170,7 +170,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	}, s.shards, reg)
 	s.events = events.NewServer(s.ctx, s.shards, reg)
 	s.activity = &activityService{s: s}
-	s.coordinator = reshard.NewCoordinator(s.shards, s.peers, s.control, peerService{s: s}, log, reg)
+	s.coordinator = layout.NewCoordinator(s.shards, s.peers, s.control, peerService{s: s}, log, reg)
 
 	rpc.RegisterCoreServer(s.port, coreService{s: s})
 	rpc.RegisterPeerServer(s.port, peerService{s: s})
@@ -185,7 +185,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 func (s *Server) Start(node *replica.Node) {
 	s.node = node
 	s.shards.Open(node)
-	s.startResharding()
+	s.startLayout()
 	rpc.RegisterRecoveryServer(s.port, &recovery.Server{
 		Life: s.ctx, Node: node, Shards: s.shards, Peers: s.peers, Control: s.control, Log: s.log, CatchUp: s.catchUpWithControl, Statuses: s.callAll,
 		Now: s.clocks.Now,

@@ -101,9 +101,9 @@ func (p peerService) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc
 	return res, nil
 }
 
-// Clock returns this node's time of day and the shard times that it knows.
+// Clock returns this node's wall-clock time and the shard times that it knows.
 func (p peerService) Clock(context.Context, *rpc.ClockRequest) (*rpc.ClockResponse, error) {
-	return &rpc.ClockResponse{DayUs: p.s.cfg.Clock.Day().UnixMicro(), Times: p.s.shards.Times()}, nil
+	return &rpc.ClockResponse{DayUs: p.s.cfg.Clock.Wall().UnixMicro(), Times: p.s.shards.Times()}, nil
 }
 
 // BeginChecksum has the replicas of a shard that this node leads calculate their checksums.

@@ -57,7 +57,7 @@ func readCatalog(shard *replica.Shard, catalog *track.Catalog, r machine.Reader,
 	}
 
 	var durationMS uint32
-	if info.Configured {
+	if info.HasSettings {
 		stored, err := settings.Read(r, info.Room)
 		if err != nil {
 			return nil, protocol.Errorf(protocol.Unavailable, "read settings: %v", err)

@@ -38,7 +38,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Content says what a backup holds.
+// Content says what a backup contains.
 type Content string
 
 // The contents.

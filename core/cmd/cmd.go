@@ -88,7 +88,7 @@ barrage core backup --out settings.backup --only settings`,
 				Action: cli.Do(defaultBackupOptions, takeBackup),
 			},
 			{
-				Name: "inspect", Args: "SOURCE...", Summary: "Check backups or data directories, and show what they hold",
+				Name: "inspect", Args: "SOURCE...", Summary: "Check backups or data directories, and show what they contain",
 				About:    aboutSources + "\n\nThe exit code is 1 if a source is damaged.",
 				Examples: "barrage core inspect backups/\nbarrage core inspect data/c1 data/c2",
 				Action:   cli.Do(nil, inspect),

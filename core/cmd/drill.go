@@ -26,7 +26,7 @@ type drillOptions struct {
 
 	SourceOptions `yaml:",inline"`
 
-	Scratch  string        `yaml:"scratch" value:"DIR" help:"folder with room for the restored data; empty: TMPDIR"`
+	Scratch  string        `yaml:"scratch" value:"DIR" help:"folder with space for the restored data; empty: TMPDIR"`
 	Time     string        `yaml:"time" value:"TIME" help:"time at which the cluster resumes, as for barrage core restore"`
 	Recovery time.Duration `yaml:"recovery" help:"fail if it takes longer until the node serves; 0: no limit"`
 }

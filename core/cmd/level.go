@@ -18,13 +18,13 @@ import (
 // decideLevel is "barrage core level": it shows the level, pins it, or releases it.
 func decideLevel(ctx context.Context, c operator.Call, o *operator.Options) error {
 	if len(c.Args) > 0 {
-		hold := c.Args[0] == "hold"
-		if !hold && c.Args[0] != "release" {
+		pin := c.Args[0] == "hold"
+		if !pin && c.Args[0] != "release" {
 			return ops.Usagef("unknown action %.80q; use hold or release", c.Args[0])
 		}
 
 		reason := strings.Join(c.Args[1:], " ")
-		res, err := c.Core.DecideLevel(ctx, &rpc.LevelDecision{Hold: hold, Reason: reason})
+		res, err := c.Core.DecideLevel(ctx, &rpc.LevelDecision{Hold: pin, Reason: reason})
 		if status.Code(err) == codes.Unimplemented {
 			return protocol.Errorf(protocol.Unavailable,
 				"core node %s runs a version without levels, so the level cannot rise; use --server to choose an upgraded node", o.Server)

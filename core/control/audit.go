@@ -47,7 +47,7 @@ func (c *Control) recordRead(actor string, in *rpc.StaffRead) *protocol.Error {
 		return err
 	}
 	detail := "room " + in.GetRoom()
-	if c.Day()-in.GetTimeMs() >= lateReadMS {
+	if c.WallTimeMS()-in.GetTimeMs() >= lateReadMS {
 		detail += ", at " + time.UnixMilli(in.GetTimeMs()).UTC().Format(time.RFC3339)
 	}
 	c.addRecord(auditlog.Owner{Pool: auditlog.Reads, Source: in.GetPerson()}, actor, in.GetAction(), detail)
@@ -58,7 +58,7 @@ func (c *Control) addRecord(owner auditlog.Owner, actor, action, detail string) 
 	if len(detail) > maxDetail {
 		detail = strings.ToValidUTF8(detail[:maxDetail], "") + "…"
 	}
-	r := &rpc.AuditRecord{TimeMs: c.Day(), Actor: actor, Action: action, Detail: detail}
+	r := &rpc.AuditRecord{TimeMs: c.WallTimeMS(), Actor: actor, Action: action, Detail: detail}
 	evicted := c.audit.Add(r, owner, c.Level(), c.maxAudit)
 	c.putMessage(auditKey(r.Index), r)
 	if evicted != nil {

@@ -12,7 +12,7 @@ import (
 // MaxErasures bounds the recorded erasures; the oldest are deleted. They are only on disk.
 const MaxErasures = 100_000
 
-// Backups has the times of day of the last good backups, in Unix milliseconds; 0: there was none.
+// Backups has the wall-clock times of the last good backups, in Unix milliseconds; 0: there was none.
 type Backups struct{ All, Settings int64 }
 
 // Backups returns when the last good backups were stored.
@@ -24,7 +24,7 @@ func (c *Control) noteBackup(actor string, in *rpc.BackupStored) *protocol.Error
 	}
 
 	// Every backup includes the settings.
-	c.backups.Settings = c.Day()
+	c.backups.Settings = c.WallTimeMS()
 	if !in.GetSettingsOnly() { // hourly backups of the settings would fill the audit log
 		c.backups.All = c.backups.Settings
 		c.record(actor, "backup", fmt.Sprintf("%d bytes", in.GetBytes()))
@@ -61,7 +61,7 @@ func (c *Control) noteErasure(actor string, in *rpc.Erasure) *protocol.Error {
 	}
 
 	c.lastErasure++
-	c.putMessage(erasureKey(c.lastErasure), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.Day()})
+	c.putMessage(erasureKey(c.lastErasure), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.WallTimeMS()})
 	if c.lastErasure > MaxErasures {
 		c.batch.Delete(erasureKey(c.lastErasure - MaxErasures))
 	}

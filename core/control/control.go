@@ -42,7 +42,7 @@ const (
 	never   = int64(1) << 62
 )
 
-// Effects holds the results of one entry.
+// Effects contains the results of one entry.
 type Effects struct {
 	Results []*rpc.ControlResult // one for each command
 	Changed bool                 // whether State has a new version
@@ -55,8 +55,8 @@ type Control struct {
 	chunkSize uint32
 
 	// Stored.
-	time      int64       // never decreases
-	wallClock machine.Day // converts the log's time to the time of day
+	time      int64             // never decreases
+	wallClock machine.WallClock // converts the log's time to wall-clock time
 	version   uint64
 	level     uint32    // 0 means 1
 	init      *rpc.Init // nil until the cluster is initialised
@@ -317,7 +317,7 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 	c.policies = &rpc.Policies{Version: c.policies.Version + 1, Policies: in.Policies}
 	c.patternsChanged(before)
 	if c.Level() >= rpc.LevelPolicyVersions {
-		c.policyVersions.replace(c.batch, before.Policies, c.policies, actor, c.Day())
+		c.policyVersions.replace(c.batch, before.Policies, c.policies, actor, c.WallTimeMS())
 	}
 	c.putMessage([]byte{keyPolicies}, c.policies)
 
@@ -368,8 +368,8 @@ func (c *Control) Due() int64 {
 	return c.nextExpiry + 1
 }
 
-// Day returns the time of day of the last entry, in Unix milliseconds.
-func (c *Control) Day() int64 { return c.wallClock.Of(c.time) }
+// WallTimeMS returns the wall-clock time of the last entry, in Unix milliseconds.
+func (c *Control) WallTimeMS() int64 { return c.wallClock.WallTimeMS(c.time) }
 
 // Time returns the shard's time, in Unix milliseconds.
 func (c *Control) Time() int64 { return c.time }

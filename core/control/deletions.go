@@ -74,7 +74,7 @@ func (l *deletionLogs) load(key []byte) bool {
 type Deletions struct {
 	Records []*rpc.RoomDeletion // the deletions and then the clearings, each with the oldest first
 	Dropped bool                // there were older ones
-	SinceMS int64               // with Dropped: the time of day from which on none is missing
+	SinceMS int64               // with Dropped: the wall-clock time from which on none is missing
 }
 
 // add takes a stored record. They must come in the order of their keys.

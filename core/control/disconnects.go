@@ -139,9 +139,9 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 	return nil
 }
 
-// revokedBefore returns the time of day before which the user's tokens count as revoked; 0: none do.
+// revokedBefore returns the wall-clock time before which the user's tokens count as revoked; 0: none do.
 func (c *Control) revokedBefore(in *rpc.DisconnectUser) (int64, *protocol.Error) {
-	now := c.Day()
+	now := c.WallTimeMS()
 	switch {
 	case !in.Revoke && in.BeforeMs != 0:
 		return 0, protocol.Errorf(protocol.BadArgument, "before_ms is only for revoke: set revoke too")
@@ -192,7 +192,7 @@ func (c *Control) LastDisconnect() uint64 { return c.disconnects.lastVersion }
 func disconnectKey(user string) []byte { return append([]byte{keyUser}, user...) }
 
 func (c *Control) loadDisconnect(key, content []byte) bool {
-	// The key without a user holds the newest version.
+	// The key without a user stores the newest version.
 	if len(key) == 1 {
 		last, n := binary.Uvarint(content)
 		c.disconnects.lastVersion = last

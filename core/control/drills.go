@@ -154,7 +154,7 @@ func (c *Control) regionLost(name string) bool {
 
 func (c *Control) beginDrill(actor string, d *rpc.Drill, what string) {
 	if c.Level() >= rpc.LevelDrillRecords {
-		d.DayMs = c.Day() + drillLead
+		d.DayMs = c.WallTimeMS() + drillLead
 		c.drills.add(c.batch, d)
 	}
 

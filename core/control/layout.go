@@ -59,9 +59,9 @@ func (c *Control) changeDesiredLayout(change func(*rpc.Layout)) {
 	})
 }
 
-// cancelReshard marks the planned reshard as cancelled, if there is one and the caller's change affects it. If the reshard
+// cancelSplit marks the planned split as cancelled, if there is one and the caller's change affects it. If the split
 // is still needed, it is planned again.
-func cancelReshard(l *rpc.Layout, affected bool) {
+func cancelSplit(l *rpc.Layout, affected bool) {
 	if l.Planned != nil && affected {
 		l.Planned.Cancelled = true
 	}
@@ -110,7 +110,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 	case in.GetCancel():
 		c.changeDesiredLayout(func(l *rpc.Layout) {
 			l.Splits = except(l.Splits, shard)
-			cancelReshard(l, l.GetPlanned().GetCut().GetFrom() == shard)
+			cancelSplit(l, l.GetPlanned().GetCut().GetFrom() == shard)
 		})
 		c.record(actor, "cancel_split", fmt.Sprint("shard ", shard))
 		return nil
@@ -134,7 +134,7 @@ func (c *Control) pauseLayout(actor string, paused bool) *protocol.Error {
 
 	c.changeDesiredLayout(func(l *rpc.Layout) {
 		l.Paused = paused
-		cancelReshard(l, paused)
+		cancelSplit(l, paused)
 	})
 
 	action := "resume_placements"

@@ -16,13 +16,13 @@ import (
 const (
 	// maxRouteBytes bounds the routes, which every edge gets in one message with the rest of the state.
 	maxRouteBytes = 512 << 10
-	// maxShardNumber is the highest number that the replicas' store has room for.
+	// maxShardNumber is the highest number that the replicas' store has space for.
 	maxShardNumber = math.MaxUint16 - 2
 )
 
 var errBadStep = protocol.Errorf(protocol.BadCommand, "the step does not fit the layout")
 
-// layoutStep records a step of control's leader. What the step should be is decided there (core/reshard), so that a
+// layoutStep records a step of control's leader. What the step should be is decided there (core/layout), so that a
 // later release may decide differently.
 func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	if c.layout == nil || in.GetRevision() != c.layout.Revision {
@@ -33,9 +33,9 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	planned := c.layout.Planned
 	switch step := in.Step.(type) {
 	case *rpc.LayoutStep_Plan:
-		return c.planReshard(step.Plan)
+		return c.planSplit(step.Plan)
 	case *rpc.LayoutStep_MustSplit:
-		// A handover was planned, but the shard has data for those room names. Only a split can move data.
+		// A reassignment was planned, but the shard has data for those room names. Data can move only to a new shard.
 		if planned == nil || planned.Cut.Split {
 			return errBadStep
 		}
@@ -49,7 +49,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 		}
 		c.changeLayout(func(l *rpc.Layout) { l.Planned.Prepared = true })
 	case *rpc.LayoutStep_Decided:
-		return c.reshardDecided(step.Decided)
+		return c.splitDecided(step.Decided)
 	case *rpc.LayoutStep_Reassign:
 		return c.reassign(step.Reassign)
 	case *rpc.LayoutStep_Want:
@@ -71,7 +71,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 			return errBadStep
 		}
 		c.changeLayout(func(*rpc.Layout) {}) // only a new revision
-		c.editPlacement(p.Name, func(p *rpc.Placement) { p.ConfinedMs = c.Day() })
+		c.editPlacement(p.Name, func(p *rpc.Placement) { p.ConfinedMs = c.WallTimeMS() })
 		c.record("control", "placement_confined", fmt.Sprintf("%s is stored only in %s", p.Name, strings.Join(p.Regions, ", ")))
 	default:
 		return errBadStep
@@ -87,30 +87,31 @@ func (c *Control) editPlacement(name string, change func(*rpc.Placement)) {
 	c.editPlacements(func(init *rpc.Init) { change(rpc.FindPlacement(&rpc.ControlState{Placements: init.Placements}, name)) })
 }
 
-func (c *Control) planReshard(plan *rpc.PlannedCut) *protocol.Error {
-	reshard := plan.GetCut()
-	sourceAndTargetExist := rpc.PlacementOf(c.state, reshard.GetFrom()) != nil && rpc.FindPlacement(c.state, plan.GetPlacement()) != nil
+func (c *Control) planSplit(plan *rpc.PlannedCut) *protocol.Error {
+	split := plan.GetCut()
+	sourceAndTargetExist := rpc.PlacementOf(c.state, split.GetFrom()) != nil && rpc.FindPlacement(c.state, plan.GetPlacement()) != nil
 	if c.layout.Planned != nil || !sourceAndTargetExist {
 		return errBadStep
 	}
 
-	// Without a split, the reshard is a handover: the room names go to another shard that the placement already has.
-	validHandover := reshard.To != reshard.From && rpc.PlacementOf(c.state, reshard.To).GetName() == plan.Placement
+	// Unless it creates a shard, a split is a reassignment: the room names go to another shard that the placement
+	// already has.
+	validReassignment := split.To != split.From && rpc.PlacementOf(c.state, split.To).GetName() == plan.Placement
 	switch {
-	case !reshard.Split && !validHandover:
+	case !split.Split && !validReassignment:
 		return errBadStep
-	case proto.Size(c.routes)+proto.Size(reshard) > maxRouteBytes:
+	case proto.Size(c.routes)+proto.Size(split) > maxRouteBytes:
 		return protocol.Errorf(protocol.Overloaded, "the routes have reached their limit of %d KiB", maxRouteBytes>>10)
 	}
-	if err := c.checkNewShard(); err != nil && reshard.Split {
+	if err := c.checkNewShard(); err != nil && split.Split {
 		return err
 	}
 
 	c.changeLayout(func(l *rpc.Layout) {
 		l.LastCut++
 		l.Planned = plan
-		reshard.Id = l.LastCut
-		if reshard.Split {
+		split.Id = l.LastCut
+		if split.Split {
 			reserveShard(l)
 		}
 	})
@@ -124,22 +125,22 @@ func (c *Control) checkNewShard() *protocol.Error {
 	return nil
 }
 
-// reserveShard makes the planned reshard a split.
+// reserveShard makes the planned split create a new shard.
 func reserveShard(l *rpc.Layout) {
 	l.LastShard++
 	l.Planned.Cut.Split = true
 	l.Planned.Cut.To = l.LastShard
 }
 
-// reshardDecided records a shard's decision about the planned reshard, and publishes the route if the shard has carried it
-// out. The decision may differ from the plan: the shard may have done a handover that was since changed to a split, or a
-// reshard that was cancelled too late.
-func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
+// splitDecided records a shard's decision about the planned split, and publishes the route if the shard has carried it
+// out. The decision may differ from the plan: the shard may have done a reassignment that has since got a new shard in
+// the plan, or a split that was cancelled too late.
+func (c *Control) splitDecided(d *rpc.CutShard) *protocol.Error {
 	planned := c.layout.Planned
-	reshard := d.GetCut()
-	isPlanned := planned != nil && reshard.GetId() == planned.Cut.Id && reshard.From == planned.Cut.From
-	createsShard := !d.GetCancel() && reshard.GetSplit()
-	if !isPlanned || createsShard && reshard.To != planned.Cut.To {
+	split := d.GetCut()
+	isPlanned := planned != nil && split.GetId() == planned.Cut.Id && split.From == planned.Cut.From
+	createsShard := !d.GetCancel() && split.GetSplit()
+	if !isPlanned || createsShard && split.To != planned.Cut.To {
 		return errBadStep
 	}
 
@@ -149,7 +150,7 @@ func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
 			return
 		}
 
-		r := &rpc.Replicas{Shard: reshard.To, Revision: l.Revision}
+		r := &rpc.Replicas{Shard: split.To, Revision: l.Revision}
 		for _, m := range d.Members {
 			if i, ok := c.findNode(m.Id); !ok || c.nodes[i].Removed {
 				continue
@@ -163,23 +164,23 @@ func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
 
 		l.Replicas = append(l.Replicas, r) // the list stays sorted, because the new shard has the highest number
 
-		// A reshard with a Share divides the rooms by hash, not by pattern. That fulfils a request to split the shard.
-		if reshard.Share != 0 {
-			l.Splits = except(l.Splits, reshard.From)
+		// A split with a Share divides the rooms by hash, not by pattern. That fulfils an operator's request for a split.
+		if split.Share != 0 {
+			l.Splits = except(l.Splits, split.From)
 		}
 	})
 	if d.Cancel {
 		return nil
 	}
 
-	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), reshard)})
-	if !reshard.Split {
-		c.record("control", "hand_over", fmt.Sprintf("names of shard %d go to shard %d of %s", reshard.From, reshard.To, planned.Placement))
+	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), split)})
+	if !split.Split {
+		c.record("control", "hand_over", fmt.Sprintf("names of shard %d go to shard %d of %s", split.From, split.To, planned.Placement))
 		return nil
 	}
 
-	c.editPlacement(planned.Placement, func(p *rpc.Placement) { p.Shards = append(p.Shards, reshard.To) })
-	c.record("control", "split", fmt.Sprintf("rooms of shard %d go to the new shard %d of %s", reshard.From, reshard.To, planned.Placement))
+	c.editPlacement(planned.Placement, func(p *rpc.Placement) { p.Shards = append(p.Shards, split.To) })
+	c.record("control", "split", fmt.Sprintf("rooms of shard %d go to the new shard %d of %s", split.From, split.To, planned.Placement))
 	return nil
 }
 

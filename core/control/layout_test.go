@@ -89,7 +89,7 @@ func TestChangesOfPlacements(t *testing.T) {
 	}
 }
 
-func TestShardsDecisionOfReshardCounts(t *testing.T) {
+func TestShardsDecisionOfSplitCounts(t *testing.T) {
 	r := placed(t)
 	split := &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: &rpc.SplitShard{Shard: 2}}}
 	r.responses(t, "ok", split)
@@ -113,7 +113,7 @@ func TestShardsDecisionOfReshardCounts(t *testing.T) {
 	state := r.State()
 	child := rpc.ReplicasOf(state, 4)
 	if got := fmt.Sprint(rpc.RoomShards(state), rpc.NewestReshard(state), state.GetLayout().GetSplits(), child.GetVoters(), child.GetLearners()); got != "[1 2 4] 2 [] [c] [a]" {
-		t.Errorf("shards, newest cut, waiting splits, and the new shard's voters and learners: %s", got)
+		t.Errorf("shards, newest split, waiting splits, and the new shard's voters and learners: %s", got)
 	}
 }
 

@@ -26,7 +26,7 @@ func (c *Control) raiseLevel(actor string, in *rpc.RaiseLevel) *protocol.Error {
 	case in.GetLevel() <= c.Level():
 		return nil
 	case in.Level > allowed:
-		return protocol.Errorf(protocol.Forbidden, "cannot raise the level to %d: some node does not support it, or an operator holds the level; %d is allowed", in.Level, allowed)
+		return protocol.Errorf(protocol.Forbidden, "cannot raise the level to %d: some node does not support it, or an operator has pinned the level; %d is allowed", in.Level, allowed)
 	}
 	c.level = in.Level
 	c.put([]byte(levelKey), binary.AppendUvarint(nil, uint64(c.level)))
@@ -34,7 +34,7 @@ func (c *Control) raiseLevel(actor string, in *rpc.RaiseLevel) *protocol.Error {
 	return nil
 }
 
-// LevelAllowed returns the highest level that all nodes and edges understand and that no operator holds back. Only
+// LevelAllowed returns the highest level that all nodes and edges understand and that an operator's pin allows. Only
 // the leader looks at the edges, before it proposes a level: replicas apply the command as earlier releases did.
 func LevelAllowed(state *rpc.ControlState) uint32 {
 	allowed := rpc.LevelAllowed(state.GetNodes())

@@ -40,7 +40,7 @@ func TestLevelRisesWhenEveryNodeUnderstandsIt(t *testing.T) {
 		level uint32
 	}{
 		{"one node runs the first release", putNode(node("n2")), "ok forbidden", 1},
-		{"an operator holds the level", putNode(levelNode("n2", 2, &rpc.LevelDecision{Revision: 1, Hold: true, Level: 1})), "ok forbidden", 1},
+		{"an operator pins the level", putNode(levelNode("n2", 2, &rpc.LevelDecision{Revision: 1, Hold: true, Level: 1})), "ok forbidden", 1},
 		{"the node with the decision was removed", removeNode("n2"), "ok forbidden", 1},
 		{"the operator releases the level", putNode(levelNode("n1", 2, &rpc.LevelDecision{Revision: 2, Level: 2})), "ok ok", 2},
 		{"a node of the first release joins", putNode(node("n3")), "forbidden ok", 2},

@@ -39,13 +39,13 @@ func (c machines) change(actor string, in *rpc.ChangeMachine) *protocol.Error {
 	return protocol.Errorf(protocol.BadCommand, "the command is empty")
 }
 
-func (c machines) tokenExpired(m *rpc.Machine) bool { return m.TokenExpiresMs < c.Day() }
+func (c machines) tokenExpired(m *rpc.Machine) bool { return m.TokenExpiresMs < c.WallTimeMS() }
 
 // current returns the records that still matter, in a new slice.
 func (c machines) current() []*rpc.Machine {
 	return slices.DeleteFunc(slices.Clone(c.machines), func(m *rpc.Machine) bool {
 		if m.RemovedMs != 0 {
-			return c.Day()-m.RemovedMs > rpc.MaxMachineCertificateLife.Milliseconds()
+			return c.WallTimeMS()-m.RemovedMs > rpc.MaxMachineCertificateLife.Milliseconds()
 		}
 		return m.Core && c.tokenExpired(m) && !rpc.MachineJoining(c.nodes, m)
 	})
@@ -106,7 +106,7 @@ func (c machines) remove(actor, name string) *protocol.Error {
 	}
 
 	list[i] = proto.CloneOf(list[i])
-	list[i].RemovedMs = c.Day()
+	list[i].RemovedMs = c.WallTimeMS()
 	c.store(list)
 	c.record(actor, "remove_machine", name)
 	return nil

@@ -160,7 +160,7 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 
 	// Without a layout, every node has every shard, and the leaders move to a new home by themselves.
 	if c.layout != nil || !onlyHomeChanged {
-		c.changeDesiredLayout(func(l *rpc.Layout) { cancelReshard(l, l.GetPlanned().GetPlacement() == in.Name) })
+		c.changeDesiredLayout(func(l *rpc.Layout) { cancelSplit(l, l.GetPlanned().GetPlacement() == in.Name) })
 	}
 
 	c.editPlacements(func(init *rpc.Init) {
@@ -216,8 +216,8 @@ func (c *Control) patternsChanged(before *rpc.ControlState) {
 	}
 
 	c.changeDesiredLayout(func(l *rpc.Layout) {
-		// A reshard without a Share selects its rooms by the old patterns. One with a Share uses a hash, so it stays valid.
-		cancelReshard(l, l.GetPlanned().GetCut().GetShare() == 0 && slices.Contains(changed, l.GetPlanned().GetPlacement()))
+		// A split without a Share selects its rooms by the old patterns. One with a Share uses a hash, so it stays valid.
+		cancelSplit(l, l.GetPlanned().GetCut().GetShare() == 0 && slices.Contains(changed, l.GetPlanned().GetPlacement()))
 	})
 	c.editPlacements(func(init *rpc.Init) {
 		for _, p := range init.Placements {

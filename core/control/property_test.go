@@ -89,7 +89,7 @@ func drawCommand(t *rapid.T) *rpc.ControlCommand {
 		n.Version = rapid.SampledFrom([]string{"1", "2"}).Draw(t, "version")
 		n.Level = uint32(rapid.IntRange(0, 2).Draw(t, "level"))
 		if revision := rapid.IntRange(0, 2).Draw(t, "decision"); revision > 0 {
-			n.Decision = &rpc.LevelDecision{Revision: uint64(revision), Hold: rapid.Bool().Draw(t, "hold"), Level: 1}
+			n.Decision = &rpc.LevelDecision{Revision: uint64(revision), Hold: rapid.Bool().Draw(t, "pin"), Level: 1}
 		}
 		return putNode(n)
 	case 1:

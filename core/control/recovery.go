@@ -23,7 +23,7 @@ func CheckRecovery(state *rpc.ControlState, shard uint32) *protocol.Error {
 		return err
 	}
 
-	// A recovery is a reshard too, and reshards are published in order. So it cannot overtake that of another shard.
+	// A recovery is a kind of split, and splits are published in order. So it cannot overtake that of another shard.
 	planned := state.GetLayout().GetPlanned().GetCut()
 	if planned != nil && planned.GetFrom() != shard {
 		return protocol.Errorf(protocol.Forbidden, "shard %d is being split: wait, or run barrage placement pause; if that shard is lost too, recover it first", planned.GetFrom())
@@ -40,7 +40,7 @@ func NextShard(state *rpc.ControlState) uint32 {
 // the new shard. Then either Commit routes the rooms to it, or Abort ends the reservation.
 type recoveries struct{ *Control }
 
-var errConcurrentReshard = protocol.Errorf(protocol.EpochChanged, "a split or another recovery began meanwhile, so nothing was changed: run barrage placement pause, and try again")
+var errConcurrentSplit = protocol.Errorf(protocol.EpochChanged, "a split or another recovery began meanwhile, so nothing was changed: run barrage placement pause, and try again")
 
 func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 	if c.Level() < rpc.LevelRecovery {
@@ -51,7 +51,7 @@ func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 	switch step := in.GetStep().(type) {
 	case *rpc.RecoveryStep_Reserve:
 		if step.Reserve != NextShard(c.state) {
-			return errConcurrentReshard
+			return errConcurrentSplit
 		}
 		if step.Reserve > maxShardNumber {
 			return errTooManyShards
@@ -70,35 +70,35 @@ func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 }
 
 func (c recoveries) commit(actor string, in *rpc.RecoveryStep) *protocol.Error {
-	reshard := in.GetCommit()
-	if !reshard.GetRecovery() || reshard.To == 0 {
+	split := in.GetCommit()
+	if !split.GetRecovery() || split.To == 0 {
 		return errBadStep
 	}
-	if rpc.Successor(c.state, reshard.From) == reshard.To {
+	if rpc.Successor(c.state, split.From) == split.To {
 		return nil // a retry
 	}
-	if err := CheckRecovery(c.state, reshard.From); err != nil {
+	if err := CheckRecovery(c.state, split.From); err != nil {
 		return err
 	}
 
 	i, known := c.findNode(in.Node)
 	isMember := known && !c.nodes[i].Removed
-	stillReserved := c.layout.GetRecovering() == reshard.To && reshard.Id == c.layout.LastCut+1
+	stillReserved := c.layout.GetRecovering() == split.To && split.Id == c.layout.LastCut+1
 	if !isMember || !stillReserved {
-		return errConcurrentReshard
+		return errConcurrentSplit
 	}
 
 	c.changeDesiredLayout(func(l *rpc.Layout) {
 		l.Recovering = 0
 		l.Planned = nil
-		l.LastCut = reshard.Id
-		l.Splits = except(l.Splits, reshard.From)
-		l.Replicas = slices.DeleteFunc(l.Replicas, func(r *rpc.Replicas) bool { return r.Shard == reshard.From })
-		l.Replicas = append(l.Replicas, &rpc.Replicas{Shard: reshard.To, Revision: l.Revision, Voters: []string{in.Node}, Settled: true})
+		l.LastCut = split.Id
+		l.Splits = except(l.Splits, split.From)
+		l.Replicas = slices.DeleteFunc(l.Replicas, func(r *rpc.Replicas) bool { return r.Shard == split.From })
+		l.Replicas = append(l.Replicas, &rpc.Replicas{Shard: split.To, Revision: l.Revision, Voters: []string{in.Node}, Settled: true})
 	})
 
-	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), reshard)})
-	c.editPlacement(rpc.PlacementOf(c.state, reshard.From).Name, func(p *rpc.Placement) { p.Shards = append(except(p.Shards, reshard.From), reshard.To) })
-	c.record(actor, "recover_shard", fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", reshard.From, reshard.To, in.Node, in.Source))
+	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), split)})
+	c.editPlacement(rpc.PlacementOf(c.state, split.From).Name, func(p *rpc.Placement) { p.Shards = append(except(p.Shards, split.From), split.To) })
+	c.record(actor, "recover_shard", fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", split.From, split.To, in.Node, in.Source))
 	return nil
 }

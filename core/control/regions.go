@@ -26,7 +26,7 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 		return err
 	}
 
-	next := &rpc.Region{Name: in.Region.Name, State: in.Region.State, Endpoints: in.Region.Endpoints, Reason: in.Region.Reason, SinceMs: c.Day()}
+	next := &rpc.Region{Name: in.Region.Name, State: in.Region.State, Endpoints: in.Region.Endpoints, Reason: in.Region.Reason, SinceMs: c.WallTimeMS()}
 	old, err := c.region(next.Name)
 	if err != nil {
 		return err

@@ -65,27 +65,27 @@ func (c *Counts) Add(key, value []byte) error {
 	return nil
 }
 
-// State returns the state that the KVs make, and the time of day of its last entry.
+// State returns the state that the KVs make, and the wall-clock time of its last entry.
 func (c *Counts) State() (state *rpc.ControlState, wallMS int64) {
 	c.control.build()
-	return c.control.state, c.control.Day()
+	return c.control.state, c.control.WallTimeMS()
 }
 
-// Day returns how the log's time relates to the time of day.
-func (c *Counts) Day() machine.Day { return c.control.wallClock }
+// WallClock returns how the log's time relates to wall-clock time.
+func (c *Counts) WallClock() machine.WallClock { return c.control.wallClock }
 
 // A Renewal describes how to turn the state of an old cluster into the state of a new one.
 type Renewal struct {
 	Cluster     string
 	RenewedFrom []string
 	Node        string // the only member. The others count as removed, so that their ids are not used again
-	DayMS       int64  // the time of day now
-	ResumeMS    int64  // the time of day at which the cluster resumes, which decides what has expired
+	WallMS      int64  // the current wall-clock time
+	ResumeMS    int64  // the wall-clock time at which the cluster resumes, which decides what has expired
 	Detail      string // for the audit log
 	// Tables are the room shards' copies of the policies, sanctions and webhooks. Control adopts any that are newer than
 	// its own, because the shards would otherwise ignore its next versions.
 	Tables []*rpc.ControlState
-	// Unpublished is the planned reshard, if its shard has carried it out.
+	// Unpublished is the planned split, if its shard has carried it out.
 	Unpublished *rpc.CutShard
 }
 
@@ -116,11 +116,12 @@ func Renew(store machine.Store, r Renewal) error {
 		keepNewer(c, keyWebhooks, &c.hooks, t.GetWebhooks())
 	}
 
-	c.time = max(c.time, c.wallClock.LogTime(r.ResumeMS))
+	c.time = max(c.time, c.wallClock.LogTimeMS(r.ResumeMS))
 	c.storeMeta()
 
-	// The audit record needs the current time of day. This comes after storeMeta, because level 1 cannot store c.wallClock.
-	c.wallClock.Update(c.time, r.DayMS)
+	// The audit record needs the current wall-clock time. This comes after storeMeta, because level 1 cannot store
+	// c.wallClock.
+	c.wallClock.Update(c.time, r.WallMS)
 	if err := c.renewLayout(r); err != nil {
 		return err
 	}
@@ -139,7 +140,7 @@ func (c *Control) renewLayout(r Renewal) error {
 			l.LastShard = max(l.LastShard, d.Cut.To)
 		})
 		c.build()
-		if err := c.reshardDecided(d); err != nil {
+		if err := c.splitDecided(d); err != nil {
 			return err
 		}
 	}

@@ -56,7 +56,7 @@ func (c *Control) PlainModeration(m *rpc.Moderate) (plain *rpc.Moderate, kept *r
 		return plain, nil
 	}
 
-	kept = earlier.WithCurrentEnd(c.Day() - c.time)
+	kept = earlier.WithCurrentEnd(c.WallTimeMS() - c.time)
 	if !rpc.Outranks(c.rankOf(m), earlier.Rank) {
 		return nil, kept
 	}
@@ -84,9 +84,9 @@ func (c *Control) changeSanction(actor string, m *rpc.Moderate, res *rpc.Control
 		sanction.Action = m.Action[len("un"):]
 	}
 	if !lift && m.DurationMs != 0 {
-		// OverMs is the end in the log's time, which decides the expiry. UntilMs is the same moment as a time of day.
+		// OverMs is the end in the log's time, which decides the expiry. UntilMs is the same moment as a wall-clock time.
 		sanction.OverMs = c.time + int64(m.DurationMs)
-		sanction.UntilMs = c.wallClock.Of(sanction.OverMs)
+		sanction.UntilMs = c.wallClock.WallTimeMS(sanction.OverMs)
 	}
 
 	list := slices.Clone(c.sanctions.GetSanctions())
@@ -128,7 +128,7 @@ func (c *Control) changeSanction(actor string, m *rpc.Moderate, res *rpc.Control
 
 const (
 	// maxSanctionBytes bounds the sanctions of both ranks from rpc.LevelBanReserve on. They are copied to the shards in one
-	// section, which has at most 1 MiB.
+	// batch of commands, which has at most 1 MiB.
 	maxSanctionBytes = 1_000_000
 	// maxBytesWithReserve bounds the sanctions of one rank while they use the reserve, which leaves space for the other rank.
 	maxBytesWithReserve = maxSanctionBytes / 2

@@ -161,7 +161,7 @@ func TestShortBansLeaveSpaceForLongOnes(t *testing.T) {
 	r.fill(t, "bot", rpc.MaxPatternSanctions, 0)
 }
 
-// The shards get the whole list in one section of at most 1 MiB, so each of the two ranks may take half of that.
+// The shards get the whole list in one batch of at most 1 MiB, so each of the two ranks may take half of that.
 func TestReserveKeepsTheListSmallEnoughForShards(t *testing.T) {
 	r := newReplica()
 	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.Level))
@@ -216,7 +216,7 @@ func TestKeptBanOfPatternGetsTheHigherRank(t *testing.T) {
 	}
 }
 
-func TestSanctionsOfBothRanksFitIntoOneSection(t *testing.T) {
+func TestSanctionsOfBothRanksFitIntoOneBatch(t *testing.T) {
 	r := newReplica()
 	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.Level))
 

@@ -122,14 +122,14 @@ func SetAside(dir, name string) (to string, err error) {
 		return "", nil
 	}
 
-	held, err := lock(dir)
+	dirLock, err := lock(dir)
 	if err != nil {
 		return "", err
 	}
 	if to, err = setAside(dir, name); err == nil {
 		err = os.RemoveAll(filepath.Join(dir, restoring))
 	}
-	return to, errors.Join(err, held.Close())
+	return to, errors.Join(err, dirLock.Close())
 }
 
 func setAside(dir, name string) (string, error) {
@@ -153,11 +153,11 @@ func setAside(dir, name string) (string, error) {
 }
 
 func lock(dir string) (io.Closer, error) {
-	held, err := replica.Lock(dir)
+	dirLock, err := replica.Lock(dir)
 	if errors.Is(err, replica.ErrLocked) {
 		err = fmt.Errorf("%w: stop its node first", err)
 	}
-	return held, err
+	return dirLock, err
 }
 
 func moveData(from, to string) error {

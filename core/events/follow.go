@@ -19,7 +19,7 @@ import (
 )
 
 // Follow reads one queue of a shard for one webhook. The stream ends when this node no longer leads the shard, when another
-// reader has taken over, and after a replay, a purge, an erasure or a reshard. None of these returns an error, because a
+// reader has taken over, and after a replay, a purge, an erasure or a split. None of these returns an error, because a
 // service mesh would count it against the node.
 func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
@@ -87,8 +87,8 @@ func receiveAcks(ctx context.Context, recv func() (*rpc.FollowRequest, error), s
 	}
 }
 
-// An eventStream is one call of Follow. The queue that it reads holds numbered references to events, and a cursor is such
-// a number.
+// An eventStream is one call of Follow. The queue that it reads contains numbered references to events, and a cursor is
+// such a number.
 type eventStream struct {
 	s       *Server
 	stream  rpc.Events_FollowServer
@@ -292,10 +292,10 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 		return false, errReplayed
 	}
 
-	retention := outbox.Retention{First: f.firstRetained}
+	retention := outbox.Retention{FirstRetainedSeq: f.firstRetained}
 	var tail outbox.Tail
 	shards.ViewRooms(f.shard, func(rooms *room.Shard) {
-		retention.Replayed = rooms.Replayed(f.webhook, f.at.queue)
+		retention.HighestAcknowledged = rooms.HighestAcknowledged(f.webhook, f.at.queue)
 		tail = rooms.EventTail(f.at.queue, f.readCursor)
 	})
 

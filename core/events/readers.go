@@ -17,7 +17,7 @@ type round struct {
 	replays uint64
 }
 
-// eventReaders holds the streams that read events on this node, one for each webhook and queue, and how far webhooks
+// eventReaders tracks the streams that read events on this node, one for each webhook and queue, and how far webhooks
 // have received their queues.
 type eventReaders struct {
 	mu       sync.Mutex // guards the fields below, and unackedSince of every reader

@@ -66,10 +66,10 @@ func (s *Server) checkLocal(shard uint32) error {
 // Applied wakes readers, and counts what was lost.
 func (s *Server) Applied(shard uint32, e *room.Effects) {
 	// Both are bit masks of queues: those with new events, and those in which text was erased.
-	if e.Events|e.Erased != 0 {
-		s.readers.notify(shard, e.Events, e.Erased)
+	if e.QueuesWithEvents|e.QueuesWithErasure != 0 {
+		s.readers.notify(shard, e.QueuesWithEvents, e.QueuesWithErasure)
 	}
-	if e.Reshard != nil {
+	if e.Split != nil {
 		s.readers.evict(shard)
 	}
 	if e.EventsExpired > 0 {
@@ -105,8 +105,8 @@ func submitCursors(shard *replica.Shard, cursors []*rpc.EventsCursor) {
 	if len(cursors) == 0 {
 		return
 	}
-	section := shards.LeaderSection(&rpc.Command{Op: &rpc.Command_EventsDelivered{EventsDelivered: &rpc.EventsDelivered{Cursors: cursors}}})
-	shard.Submit(section, func(int, any, error) {})
+	batch := shards.LeaderBatch(&rpc.Command{Op: &rpc.Command_EventsDelivered{EventsDelivered: &rpc.EventsDelivered{Cursors: cursors}}})
+	shard.Submit(batch, func(int, any, error) {})
 }
 
 type metrics struct {

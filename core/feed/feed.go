@@ -15,7 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A cursor is one subscription: it holds the position of one edge in one room.
+// A cursor is one subscription: it records the position of one edge in one room.
 type cursor struct {
 	// Set when made, never changed.
 	feed *feed

@@ -49,12 +49,12 @@ func (w *feedWriter) readNext(ctx context.Context) {
 // dropped or moved meanwhile.
 func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
 	r := storeRead{cursor: c}
-	reshard := shards.LastReshard(c.shard)
-	if info, _ := c.lookup(c.room, reshard, memoryOnly); info.exists && info.Epoch == epoch {
+	split := shards.LastSplit(c.shard)
+	if info, _ := c.lookup(c.room, split, memoryOnly); info.exists && info.Epoch == epoch {
 		const reverse = false
 		r.page, r.refusal, r.err = shards.ReadHistory(ctx, s.reads, c.shard, info.Info, next, protocol.MaxHistory, feedRound, reverse)
 	}
-	if shards.Closed(c.shard) || shards.LastReshard(c.shard) != reshard { // messages that have moved would look trimmed
+	if shards.Closed(c.shard) || shards.LastSplit(c.shard) != split { // messages that have moved would look trimmed
 		return storeRead{cursor: c}
 	}
 	return r

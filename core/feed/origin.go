@@ -26,7 +26,7 @@ const (
 // once shards can be split, because the log of a new shard begins far above that of its parent.
 const maxLag = 1 << 32
 
-// frontiers hold the last log index of each shard, as its leader reported it. An epoch that an edge already had
+// frontiers record the last log index of each shard, as its leader reported it. An epoch that an edge already had
 // when the leader was asked, and that is above this index, must be from another cluster.
 type frontiers struct {
 	mu      sync.Mutex // guards the field below
@@ -78,8 +78,8 @@ func (s *Server) fetchFrontier(shard *replica.Shard, room string, askedAt time.T
 	if err != nil || head.GetIndex() == 0 {
 		return // there is no leader, or its version is older
 	}
-	if head.GetShard() != 0 && head.GetShard() != shard.ID() || head.GetCut() > shards.LastReshard(shard) {
-		return // the epoch may be of the shard that a reshard has given the room to
+	if head.GetShard() != 0 && head.GetShard() != shard.ID() || head.GetCut() > shards.LastSplit(shard) {
+		return // the epoch may be of the shard that a split has given the room to
 	}
 
 	s.frontiers.mu.Lock()

@@ -6,20 +6,20 @@ import (
 	"github.com/barrage-im/barrage/core/room/msglog"
 )
 
-// A pace limits how often the cursors of a busy room are woken, by holding new blocks back for a moment. A frame to an
+// A pace limits how often the cursors of a busy room are woken, by delaying new blocks for a moment. A frame to an
 // edge costs the same whether it has one block or many, and in a busy room the edge waits for more anyway. tailCache.mu
 // guards it.
 type pace struct {
 	burstReadyAt time.Time   // when the room will have been quiet for long enough to allow a whole burst
-	heldFrom     uint64      // the first seq that cursors do not see yet; 0: they see all
-	heldBytes    int         // the size of the blocks that are held back
+	delayedFrom  uint64      // the first seq that cursors do not see yet; 0: they see all
+	delayedBytes int         // the size of the blocks that are delayed
 	timer        *time.Timer // releases those blocks; nil if there are none
 }
 
 // offerLocked wakes the cursors for a tail's newest block, now or after at most paceEvery.
 func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 	p := &t.pace
-	if p.heldFrom == 0 && len(t.cursors) < minPacedFeeds {
+	if p.delayedFrom == 0 && len(t.cursors) < minPacedFeeds {
 		t.wakeLocked()
 		return
 	}
@@ -27,13 +27,13 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 	now := time.Now()
 	// Each wake-up moves burstReadyAt ahead by paceEvery. Waiting begins once a whole burst is used up.
 	wait := max(p.burstReadyAt.Sub(now), 0) - (paceBurst-1)*paceEvery
-	p.heldBytes += len(b.Records)
+	p.delayedBytes += len(b.Records)
 	switch {
-	// Release early if much is held back, because the tail must not drop blocks that no cursor has seen.
-	case wait <= 0 || p.heldBytes >= maxBlock || tc.bytes > maxTailsBytes:
+	// Release early if much is delayed, because the tail must not drop blocks that no cursor has seen.
+	case wait <= 0 || p.delayedBytes >= maxBlock || tc.bytes > maxTailsBytes:
 		t.showLocked(now)
-	case p.heldFrom == 0:
-		// This is the first block to be held back. Later ones wait for the same timer.
+	case p.delayedFrom == 0:
+		// This is the first block to be delayed. Later ones wait for the same timer.
 		var timer *time.Timer
 		timer = time.AfterFunc(wait, func() {
 			tc.mu.Lock()
@@ -43,7 +43,7 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 				t.showLocked(time.Now())
 			}
 		})
-		p.heldFrom = b.First
+		p.delayedFrom = b.First
 		p.timer = timer
 	}
 }
@@ -61,10 +61,10 @@ func (p *pace) stop() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.heldFrom = 0
-	p.heldBytes = 0
+	p.delayedFrom = 0
+	p.delayedBytes = 0
 	p.timer = nil
 }
 
-// hides reports whether a message is held back.
-func (p *pace) hides(seq uint64) bool { return p.heldFrom != 0 && seq >= p.heldFrom }
+// hides reports whether a message is delayed.
+func (p *pace) hides(seq uint64) bool { return p.delayedFrom != 0 && seq >= p.delayedFrom }

@@ -55,7 +55,7 @@ type Server struct {
 	wg        sync.WaitGroup
 	frontiers frontiers
 	routes    atomic.Pointer[routes]
-	waiting   tailCache // holds the cursors that have no source; it never gets blocks
+	waiting   tailCache // keeps the cursors that have no source; it never gets blocks
 	mirrors   shards.Each[mirror]
 	heads     call.Slots
 	tails     shards.Each[tailCache] // of this node's replicas
@@ -138,7 +138,7 @@ func (s *Server) serve(stream rpc.Core_FeedServer, forMirror bool) error {
 
 // A watchedFeed is an open feed that Sweep may end.
 type watchedFeed struct {
-	end        chan<- error // has room for one error
+	end        chan<- error // has space for one error
 	straySince time.Time    // when the feed was first found stray on a node with problems, or zero
 }
 

@@ -61,10 +61,10 @@ func (s *Server) Reroute() {
 	}
 }
 
-// sourceOf returns where a feed should read a room. minReshard is a reshard that the subscriber already knows of.
-func (f *feed) sourceOf(r *routes, name string, minReshard uint64) source {
+// sourceOf returns where a feed should read a room. minSplit is a split that the subscriber already knows of.
+func (f *feed) sourceOf(r *routes, name string, minSplit uint64) source {
 	switch id, ok := rpc.ShardOf(r.state, name); {
-	case !ok || rpc.NewestReshard(r.state) < minReshard:
+	case !ok || rpc.NewestReshard(r.state) < minSplit:
 		// This node's routes are missing or older than the subscriber's, so the cursor waits.
 	case f.forMirror: // without a replica here, the other node soon asks elsewhere
 		if r.serving[id] != nil {
@@ -124,8 +124,8 @@ const (
 )
 
 // lookup reads a room. If readStore is true, it also reads the settings and the review state, which a replica does not
-// keep in memory. reshard is the newest reshard in the caller's routes.
-func (s source) lookup(name string, reshard uint64, readStore bool) (v roomView, err error) {
+// keep in memory. split is the newest split in the caller's routes.
+func (s source) lookup(name string, split uint64, readStore bool) (v roomView, err error) {
 	switch {
 	case s.mirror != nil:
 		return s.mirror.lookup(name), nil
@@ -137,9 +137,9 @@ func (s source) lookup(name string, reshard uint64, readStore bool) (v roomView,
 	s.shard.View(func(m machine.Machine, r machine.Reader) {
 		rooms := m.(*room.Shard)
 		v.Info, v.exists = rooms.Info(name)
-		v.known = v.exists || !rooms.ReshardedSince(reshard) // otherwise the room may be in another shard
-		if readStore && (v.Configured || v.Reviewed) {
-			if v.settings, err = settings.Read(r, name); err == nil && v.Reviewed {
+		v.known = v.exists || !rooms.SplitSince(split) // otherwise the room may be in another shard
+		if readStore && (v.HasSettings || v.HasReviewQueue) {
+			if v.settings, err = settings.Read(r, name); err == nil && v.HasReviewQueue {
 				v.review, err = review.ReadState(r, name)
 			}
 		}

@@ -27,7 +27,7 @@ type tailCache struct {
 // unknownEpoch is the epoch of a tail or a cursor that must look at its room again.
 const unknownEpoch = 0
 
-// A tail holds the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.
+// A tail buffers the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.
 type tail struct {
 	epoch   uint64
 	blocks  []msglog.Block
@@ -73,7 +73,7 @@ func (tc *tailCache) unwatch(c *cursor) {
 
 // applied stores the effects of an entry. It is called by the shard's apply goroutine.
 func (tc *tailCache) applied(e *room.Effects) {
-	if len(e.Blocks) == 0 && len(e.Updates) == 0 && len(e.Gone) == 0 {
+	if len(e.Blocks) == 0 && len(e.Updates) == 0 && len(e.DroppedRooms) == 0 {
 		return
 	}
 
@@ -83,7 +83,7 @@ func (tc *tailCache) applied(e *room.Effects) {
 		return
 	}
 
-	for _, g := range e.Gone {
+	for _, g := range e.DroppedRooms {
 		if t := tc.rooms[g.Room]; t != nil {
 			tc.resetLocked(t, unknownEpoch)
 			t.wakeLocked()

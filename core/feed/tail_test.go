@@ -93,7 +93,7 @@ func TestTailDoesNotContinueAnotherEpoch(t *testing.T) {
 	c := watchRoom(h, "r")
 	h.seek(c, 9, 1, 0)
 	apply(h, block(9, 1, 1, "old"))
-	h.applied(&room.Effects{Gone: []room.Gone{{Room: "r", Epoch: 9}}, Blocks: []msglog.Block{block(12, 1, 1, "new")}})
+	h.applied(&room.Effects{DroppedRooms: []room.DroppedRoom{{Room: "r", Epoch: 9}}, Blocks: []msglog.Block{block(12, 1, 1, "new")}})
 	if got, r := h.read(c, nil); r != otherEpoch || len(got) != 0 {
 		t.Fatalf("%v, %d blocks", r, len(got))
 	}

@@ -13,7 +13,7 @@ import (
 // full queue. Further ones are dropped.
 const maxDenials = review.MaxWaiting
 
-// update holds the changes of a room, apart from messages, that were not sent to a cursor yet.
+// update contains the changes of a room, apart from messages, that were not sent to a cursor yet.
 type update struct {
 	pending      bool
 	epoch        uint64

@@ -150,7 +150,7 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		l.router.cfg.SubmitTraced(shard, edge, p, done)
 		return nil
 	}
-	shard.SubmitDelayed(wait, room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
+	shard.SubmitDelayed(wait, room.AppendEdgeBatch(nil, edge, generation, first, p.GetCommands()), done)
 	return nil
 }
 
@@ -168,7 +168,7 @@ func renewalWait(shard *replica.Shard, edge uint64, p *rpc.Proposal) (wait time.
 	return wait
 }
 
-// removeDeadlines removes deadlines that are given by a time of day. That clock may have been wrong, and a publish
+// removeDeadlines removes deadlines that are given by a wall clock. That clock may have been wrong, and a publish
 // must not be refused because of a wrong clock.
 func removeDeadlines(commands []byte) {
 	for command, rest, ok := rpc.NextCommand(commands); ok; command, rest, ok = rpc.NextCommand(rest) {
@@ -254,9 +254,9 @@ func (l *lanes) laneLocked(key laneKey) *lane {
 	return ln
 }
 
-// applied is called by the shard's apply goroutine when a section that was submitted on this node has been applied,
+// applied is called by the shard's apply goroutine when an edge batch that was submitted on this node has been applied,
 // or has failed.
-func (l *lanes) applied(key laneKey, generation, first uint64, count int, shares []*rpc.RoomShare, sectionIndex int, effects any, err error) {
+func (l *lanes) applied(key laneKey, generation, first uint64, count int, shares []*rpc.RoomShare, batchIndex int, effects any, err error) {
 	if err != nil {
 		code := protocol.NoLeader
 		wait := resetWait()
@@ -274,16 +274,16 @@ func (l *lanes) applied(key laneKey, generation, first uint64, count int, shares
 	}
 
 	entry := effects.(*room.Effects)
-	sections := entry.Sections
-	if sectionIndex >= len(sections) {
-		panic("lane: an entry's effects have fewer sections than the entry")
+	batches := entry.EdgeBatches
+	if batchIndex >= len(batches) {
+		panic("lane: an entry's effects have fewer batches than the entry")
 	}
-	section := &sections[sectionIndex]
-	if section.Reset != protocol.OK || len(section.Results) != count {
-		l.reset(key, generation, section.Reset, resetWait())
+	batch := &batches[batchIndex]
+	if batch.Reset != protocol.OK || len(batch.Results) != count {
+		l.reset(key, generation, batch.Reset, resetWait())
 		return
 	}
-	l.respond(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: section.Results, TimeMs: entry.Time, Shares: shares})
+	l.respond(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: batch.Results, TimeMs: entry.Time, Shares: shares})
 }
 
 // respond queues results for the stream if they are for the oldest pending proposal. Results may cover several

@@ -84,9 +84,9 @@ func TestResultsOfAGenerationThatWasResetAreDropped(t *testing.T) {
 	}
 }
 
-func TestOutcomesOfASection(t *testing.T) {
-	done := &room.Effects{Sections: []room.SectionResult{{}, {Results: results(1, 1, 2).Results}}}
-	fenced := &room.Effects{Sections: []room.SectionResult{{Reset: protocol.Fenced}}}
+func TestOutcomesOfAnEdgeBatch(t *testing.T) {
+	done := &room.Effects{EdgeBatches: []room.EdgeBatchResult{{}, {Results: results(1, 1, 2).Results}}}
+	fenced := &room.Effects{EdgeBatches: []room.EdgeBatchResult{{Reset: protocol.Fenced}}}
 	for name, c := range map[string]struct {
 		i       int
 		effects any

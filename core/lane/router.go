@@ -42,7 +42,7 @@ type Config struct {
 	SubmitTraced func(shard *replica.Shard, edge uint64, p *rpc.Proposal, done replica.Done)
 }
 
-// A Router holds the edges that are attached to this node, and the relays to other nodes.
+// A Router tracks the edges that are attached to this node, and the relays to other nodes.
 type Router struct {
 	// Set by NewRouter, never changed.
 	ctx     context.Context //nolint:containedctx // the lifetime of the node

@@ -26,7 +26,7 @@ func TestFrame(t *testing.T) {
 	}
 	for n := range len(entry) {
 		if _, err := machine.OpenEntry(entry[:n]); !errors.Is(err, machine.ErrCorrupt) {
-			t.Errorf("cut off after %d bytes: %v", n, err)
+			t.Errorf("truncated after %d bytes: %v", n, err)
 		}
 	}
 }

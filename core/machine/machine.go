@@ -50,7 +50,7 @@ func CheckLevel(level uint64) error {
 
 // Deferring is a Machine that can leave writes for later, and so combine those of many entries.
 type Deferring interface {
-	// ApplyDeferred applies an entry like Apply, but may hold back some writes until WriteDeferred. No matter when that is
+	// ApplyDeferred applies an entry like Apply, but may buffer some writes until WriteDeferred. No matter when that is
 	// called, the key space must then be the same as after Apply. The replica stores the writes of both methods atomically.
 	ApplyDeferred(index uint64, payload []byte, b Batch) (effects any, err error)
 	// WriteDeferred writes what was left for later. It may overlap with readers of the machine, but with nothing else.
@@ -68,17 +68,17 @@ type Verifying interface {
 	Verify(r Reader) error
 }
 
-// Splitting is a Machine that can give a part of its state to a new shard, the child. If an entry raises LastReshard, and
+// Splitting is a Machine that can give a part of its state to a new shard, the child. If an entry raises LastSplit, and
 // Decision is then a split, the replica passes all KVs through Divide, and calls FinishSplit and LoadDivided.
 type Splitting interface {
-	// LastReshard returns the id of the last reshard that was carried out, or 0.
-	LastReshard() uint64
-	// Decision returns the command that has decided the newest reshard, or nil.
+	// LastSplit returns the id of the last split that was carried out, or 0.
+	LastSplit() uint64
+	// Decision returns the command that has decided the newest split, or nil.
 	Decision() *rpc.CutShard
 	// Divide returns the values that the parent and the child store under a key, or nil for a shard that does not get the
 	// key. It uses none of the machine's state, so it may run concurrently with any other method, and may be called before
 	// the split's entry is applied.
-	Divide(reshard *rpc.Cut, key, value []byte) (parent, child []byte, err error)
+	Divide(split *rpc.Cut, key, value []byte) (parent, child []byte, err error)
 	// FinishSplit writes what depends on more than one KV. divided has the parent's KVs from Divide. The machine
 	// still has the whole state.
 	FinishSplit(divided Reader, parent, child Batch) error

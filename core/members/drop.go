@@ -158,7 +158,7 @@ func checkRefilled(state *rpc.ControlState, responded []*rpc.NodeStatus, id stri
 }
 
 // safeToDrop returns an error if a node cannot be removed safely. Each of its shards must have a quorum now, and must keep
-// one without this node and without the nodes that the drill cuts off. drill may be nil.
+// one without this node and without the nodes that the drill disconnects. drill may be nil.
 func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.RemoveNode, drill *rpc.Drill) error {
 	id := req.GetId()
 	isNode := func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }
@@ -187,7 +187,7 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 		case !quorum && req.GetLost():
 			// The operator has declared the node's data lost, so there is no copy to protect.
 		case !quorum:
-			return fmt.Errorf("shard %d has no quorum, and %s may hold its last copy: start its nodes with their data, or if that is lost follow the runbook lost-zone", number, id)
+			return fmt.Errorf("shard %d has no quorum, and %s may have its last copy: start its nodes with their data, or if that is lost follow the runbook lost-zone", number, id)
 		case votersLeft == 0:
 			return fmt.Errorf("%s is the last voter of shard %d: add another node first", id, number)
 		case votersUp <= votersLeft/2 && drill != nil:

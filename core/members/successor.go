@@ -14,7 +14,7 @@ import (
 const successorInterval = 2 * time.Second
 
 // WatchForSuccessor makes a learner dial the other members while control has no leader, until ctx ends. The dial stops
-// this node if a restore has replaced its cluster. A voter finds that out in its elections, but a learner holds none.
+// this node if a restore has replaced its cluster. A voter finds that out in its elections, but a learner starts none.
 func (m *Manager) WatchForSuccessor(ctx context.Context) {
 	ticker := time.NewTicker(successorInterval)
 	defer ticker.Stop()

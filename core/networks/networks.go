@@ -27,7 +27,7 @@ const (
 	networksEvery = 30 * time.Second
 )
 
-// A Store holds what edges have learned about their clients' networks: how long each class of networks keeps a silent
+// A Store keeps what edges have learned about their clients' networks: how long each class of networks keeps a silent
 // connection open. It exists only in memory. Each report of an edge is sent to every other node once. A node that was
 // down at that time has less data for a day; a node that restarts gets everything again from its edges.
 type Store struct {

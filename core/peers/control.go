@@ -126,7 +126,7 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 		c.shards.ViewControl(func(state *control.Control) { delay = state.RenewalWait(edge, now) })
 	}
 
-	c.shards.Control().SubmitDelayed(delay, shards.ControlSection(cmd), func(sectionIndex int, effects any, err error) {
+	c.shards.Control().SubmitDelayed(delay, shards.ControlBatch(cmd), func(batchIndex int, effects any, err error) {
 		unlock()
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):
@@ -136,7 +136,7 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 		case err != nil:
 			done <- outcome{err: err}
 		default:
-			done <- outcome{res: effects.(*control.Effects).Results[sectionIndex]}
+			done <- outcome{res: effects.(*control.Effects).Results[batchIndex]}
 		}
 	})
 

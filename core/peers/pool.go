@@ -24,7 +24,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A Pool holds the gRPC connections to other nodes. They are made when they are first needed.
+// A Pool keeps the gRPC connections to other nodes. They are made when they are first needed.
 type Pool struct {
 	shards *shards.Set
 	creds  *pki.Credentials

@@ -15,13 +15,13 @@ func Samples(state *rpc.ControlState, patterns []string) (map[string][]uint32, e
 	for _, pattern := range patterns {
 		set[pattern] = true
 	}
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		for _, rule := range reshard.GetRules() {
+	for _, split := range state.GetRoutes().GetCuts() {
+		for _, rule := range split.GetRules() {
 			set[feedPrefix+rule.GetPattern()] = true
 		}
 	}
 
-	names, err := samplesWithReshards(state, set)
+	names, err := samplesWithSplits(state, set)
 	all := map[string][]uint32{}
 	for _, name := range names {
 		all[name] = shardsLike(state, name)

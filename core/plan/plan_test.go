@@ -25,7 +25,7 @@ func cluster(first []uint32, placements ...string) *rpc.ControlState {
 	return state
 }
 
-// carryOut makes all changes, as control would. mustSplit says whether a handover fails.
+// carryOut makes all changes, as control would. mustSplit says whether a reassignment fails.
 func carryOut(t *testing.T, state *rpc.ControlState, mustSplit func() bool) (made int) {
 	t.Helper()
 	for ; made < 1000; made++ {
@@ -37,17 +37,17 @@ func carryOut(t *testing.T, state *rpc.ControlState, mustSplit func() bool) (mad
 			return made
 		}
 		ch, to := changes[0], rpc.FindPlacement(state, changes[0].Placement)
-		if ch.Reshard == nil {
+		if ch.Split == nil {
 			from := rpc.PlacementOf(state, ch.Shard)
 			from.Shards, to.Shards = slices.DeleteFunc(from.Shards, func(s uint32) bool { return s == ch.Shard }), append(to.Shards, ch.Shard)
 			continue
 		}
-		ch.Reshard.Id = rpc.NewestReshard(state) + 1
-		if ch.Reshard.Split || mustSplit() {
-			ch.Reshard.Split, ch.Reshard.To = true, slices.Max(rpc.RoomShards(state))+1
-			to.Shards = append(to.Shards, ch.Reshard.To)
+		ch.Split.Id = rpc.NewestReshard(state) + 1
+		if ch.Split.Split || mustSplit() {
+			ch.Split.Split, ch.Split.To = true, slices.Max(rpc.RoomShards(state))+1
+			to.Shards = append(to.Shards, ch.Split.To)
 		}
-		state.Routes.Cuts = append(state.Routes.Cuts, ch.Reshard)
+		state.Routes.Cuts = append(state.Routes.Cuts, ch.Split)
 	}
 	t.Fatal("the changes do not end")
 	return made
@@ -121,8 +121,8 @@ func TestPolicyThatIsTakenBackAndSetAgainAddsNoShard(t *testing.T) {
 		state.Policies.Policies = nil
 		carryOut(t, state, always)
 	}
-	if reshards := state.Routes.Cuts; len(reshards) != 2 || len(reshards[0].Rules) != 2 {
-		t.Errorf("want one cut for each first shard, with the two rules for jp-: %v", reshards)
+	if splits := state.Routes.Cuts; len(splits) != 2 || len(splits[0].Rules) != 2 {
+		t.Errorf("want one split for each first shard, with the two rules for jp-: %v", splits)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// CheckPolicies returns an error if no reshards could be planned for the policies of a state. It also rejects a policy
+// CheckPolicies returns an error if no splits could be planned for the policies of a state. It also rejects a policy
 // without a placement that hides a later policy whose placement is confined to regions, because rooms would leave those
 // regions unnoticed.
 func CheckPolicies(state *rpc.ControlState) error {
@@ -63,7 +63,7 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 	shards := rpc.RoomShards(state)
 	policies := rpc.PlacementPolicies(state)
 
-	// For each placement, count the shards that hold some of its rooms. Each such part may become a shard of its own.
+	// For each placement, count the shards that contain some of its rooms. Each such part may become a shard of its own.
 	parts := map[string]uint32{}
 	for _, shard := range shards {
 		own := rpc.PlacementOf(state, shard).GetName()
@@ -72,7 +72,7 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 			wanted[rpc.WantedPlacement(policies, name)] = true
 		}
 		if len(wanted) == 0 {
-			wanted[own] = true // a shard that can hold no room stays in its placement
+			wanted[own] = true // a shard that can contain no room stays in its placement
 		}
 
 		for placement := range wanted {

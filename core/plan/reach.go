@@ -9,19 +9,19 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// ShardsFor returns the shards that can hold a name that matches a pattern, sorted. If that is too hard to find out, it
+// ShardsFor returns the shards that can contain a name that matches a pattern, sorted. If that is too hard to find out, it
 // returns all room shards.
 func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 	if shard, ok := rpc.ShardOf(state, pattern); ok && !rpc.IsPattern(pattern) {
 		return []uint32{shard}
 	}
-	// Before the first reshard, names are spread by hash alone, so every shard can have a match.
+	// Before the first split, names are spread by hash alone, so every shard can have a match.
 	if pattern == "*" || len(pattern) > rpc.MaxPattern || rpc.NewestReshard(state) == 0 {
 		return rpc.RoomShards(state)
 	}
 
 	subjects := subjectsOf(pattern)
-	names, err := samplesWithReshards(state, maps.Clone(subjects))
+	names, err := samplesWithSplits(state, maps.Clone(subjects))
 	if err != nil {
 		return rpc.RoomShards(state)
 	}
@@ -29,7 +29,7 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 	for _, name := range names {
 		for subject := range subjects {
 			if protocol.MatchPattern(subject, name) {
-				// A reshard strips one feed prefix before it matches a name. Adding one here makes it match exactly this
+				// A split strips one feed prefix before it matches a name. Adding one here makes it match exactly this
 				// name.
 				shards = append(shards, shardsLike(state, feedPrefix+name)...)
 			}
@@ -41,7 +41,7 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 
 var feedPrefix = protocol.FeedRoom("")
 
-// subjectsOf translates a pattern of rooms into patterns of subjects. A subject is the name that a reshard matches against
+// subjectsOf translates a pattern of rooms into patterns of subjects. A subject is the name that a split matches against
 // its rules: a room's own name, or for a moderation feed the name of its room. For example, both "eu/*" and "mod:eu/*"
 // give "eu/*".
 func subjectsOf(pattern string) map[string]bool {
@@ -63,30 +63,30 @@ func subjectsOf(pattern string) map[string]bool {
 	return subjects
 }
 
-// samplesWithReshards adds the patterns of all reshards to a set, and returns its samples.
-func samplesWithReshards(state *rpc.ControlState, patterns map[string]bool) ([]string, error) {
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		for _, rule := range reshard.GetRules() {
+// samplesWithSplits adds the patterns of all splits to a set, and returns its samples.
+func samplesWithSplits(state *rpc.ControlState, patterns map[string]bool) ([]string, error) {
+	for _, split := range state.GetRoutes().GetCuts() {
+		for _, rule := range split.GetRules() {
 			patterns[rule.GetPattern()] = true
 		}
 	}
 	return samples(slices.Sorted(maps.Keys(patterns)))
 }
 
-// shardsLike returns the shards that can hold the names that a sample stands for. After a split by hash, such names are in
-// both the old and the new shard.
+// shardsLike returns the shards that can contain the names that a sample stands for. After a split by hash, such names
+// are in both the old and the new shard.
 func shardsLike(state *rpc.ControlState, sample string) []uint32 {
-	holders := map[uint32]bool{}
+	candidates := map[uint32]bool{}
 	for _, shard := range rpc.FirstShards(state) {
-		holders[shard] = true
+		candidates[shard] = true
 	}
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		if byHash := reshard.GetShare() != 0; holders[reshard.GetFrom()] && (byHash || reshard.Moves(sample)) {
-			holders[reshard.GetTo()] = true
+	for _, split := range state.GetRoutes().GetCuts() {
+		if byHash := split.GetShare() != 0; candidates[split.GetFrom()] && (byHash || split.Moves(sample)) {
+			candidates[split.GetTo()] = true
 			if !byHash {
-				delete(holders, reshard.GetFrom())
+				delete(candidates, split.GetFrom())
 			}
 		}
 	}
-	return slices.Collect(maps.Keys(holders))
+	return slices.Collect(maps.Keys(candidates))
 }

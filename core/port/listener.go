@@ -136,8 +136,8 @@ func (l *listener) admit(raw net.Conn) {
 	}
 
 	verified := &verifiedConn{Conn: conn, id: id}
-	// Cut an edge off if its machine is removed later. An edge that is already removed stays connected, so that its calls
-	// can be refused with the reason.
+	// Disconnect an edge if its machine is removed later. An edge that is already removed stays connected, so that its
+	// calls can be refused with the reason.
 	if id.Role == pki.Edge && l.removed != nil && !l.removed(id.Name) {
 		verified.removed = l.removed
 	}

@@ -1,6 +1,6 @@
 // Package recovery replaces a room shard that has lost its quorum, while the other shards serve. One node builds a new
 // shard from a surviving replica, from a backup, or empty. Control then routes all names of the old shard to it, which
-// fences the old replicas off, and core/reshard adds its other voters.
+// fences the old replicas off, and core/layout adds its other voters.
 package recovery
 
 import (
@@ -33,13 +33,13 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 
 	placement := rpc.PlacementOf(state, id)
 	p := &rpc.RecoveryPlan{Shard: id, Placement: placement.GetName(), Source: req.GetSource(), Node: chooseNode(placement, nodes, req.GetNode())}
-	holder, survivor := bestReplica(state, nodes, id)
+	sourceNode, survivor := bestReplica(state, nodes, id)
 
 	switch backup := req.GetBackup(); {
 	case p.Source == rpc.FromReplica && survivor == nil:
 		return nil, protocol.Errorf(protocol.NotFound, "no node that responds has a replica of shard %d: start one, or recover it from a backup or empty%s", id, earlierCopies(state, id))
 	case p.Source == rpc.FromReplica:
-		p.Node = holder
+		p.Node = sourceNode
 		p.Rooms = survivor.GetRooms()
 		p.Lost = lostAfter(survivor.GetAppliedMs(), survivor.GetAppliedMs())
 	case p.Source == rpc.FromBackup && (backup == nil || backup.GetCut() != rpc.NewestReshard(state)):
@@ -61,7 +61,7 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 		return nil, protocol.Errorf(protocol.EpochChanged, "the plan was for %.80s, but now %s would be used: request a new plan", req.GetNode(), p.Node)
 	case survivor != nil && p.Source != rpc.FromReplica:
 		p.Lost = append(p.Lost, fmt.Sprintf("the replica on %s, which has %s up to %s and could be the source instead",
-			holder, human.Count(survivor.GetRooms(), "room", "rooms"), formatTime(survivor.GetAppliedMs())))
+			sourceNode, human.Count(survivor.GetRooms(), "room", "rooms"), formatTime(survivor.GetAppliedMs())))
 	}
 
 	backupIsNewer := p.Source == rpc.FromEmpty && backupMS > 0 || p.Source == rpc.FromReplica && backupMS > survivor.GetAppliedMs()
@@ -74,9 +74,9 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 
 // earlierCopies returns a hint if the shard itself comes from a recovery, or "".
 func earlierCopies(state *rpc.ControlState, shard uint32) string {
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		if reshard.GetRecovery() && reshard.GetTo() == shard {
-			return fmt.Sprintf(". The nodes of the earlier shard %d may still have its rooms: stop one, and name its directory with --from", reshard.GetFrom())
+	for _, split := range state.GetRoutes().GetCuts() {
+		if split.GetRecovery() && split.GetTo() == shard {
+			return fmt.Sprintf(". The nodes of the earlier shard %d may still have its rooms: stop one, and name its directory with --from", split.GetFrom())
 		}
 	}
 	return ""

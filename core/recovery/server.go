@@ -36,7 +36,7 @@ type Server struct {
 	CatchUp func(context.Context) error
 	// Statuses queries all nodes for their status, this one included.
 	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
-	// Now returns the time of day. It must not be ahead because of one wrong clock.
+	// Now returns the wall-clock time. It must not be ahead because of one wrong clock.
 	Now func(context.Context) time.Time
 
 	building sync.Mutex // one recovery at a time
@@ -115,7 +115,7 @@ func (s *Server) forward(ctx context.Context, to *rpc.Node, req *rpc.RecoveryReq
 }
 
 // recover reserves a number for the new shard, builds the shard on this node, and has control route the old shard's rooms
-// to it. Clients see no change until that last step. If it fails, reshard.Reconciler deletes the new shard.
+// to it. Clients see no change until that last step. If it fails, layout.Reconciler deletes the new shard.
 func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryRequest, recv func() (*rpc.RecoveryChunk, error)) (*rpc.RecoveryPlan, error) {
 	if !s.building.TryLock() {
 		return nil, errors.New("this node is still recovering a shard: wait, and see barrage core status")
@@ -129,36 +129,36 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 
 	// A recovery is recorded as a split that moves all rooms to the new shard.
 	p.NewShard = control.NextShard(state)
-	reshard := &rpc.Cut{
+	split := &rpc.Cut{
 		Id: max(state.GetLayout().GetLastCut(), rpc.NewestReshard(state)) + 1, From: p.Shard, To: p.NewShard,
 		Split: true, Recovery: true, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}},
 	}
-	if err := s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Reserve{Reserve: reshard.To}}); err != nil {
+	if err := s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Reserve{Reserve: split.To}}); err != nil {
 		return nil, err
 	}
 
-	err = s.Node.SeedShard(reshard.To, func(draft *replica.Draft) error {
+	err = s.Node.SeedShard(split.To, func(draft *replica.Draft) error {
 		switch p.Source {
 		case rpc.FromReplica:
-			return s.fillFromReplica(ctx, draft, reshard, state)
+			return s.fillFromReplica(ctx, draft, split, state)
 		case rpc.FromBackup:
-			return s.fill(ctx, draft, reshard, receive(req.GetBackup(), recv))
+			return s.fill(ctx, draft, split, receive(req.GetBackup(), recv))
 		}
-		return s.fill(ctx, draft, reshard, &restore.ShardData{})
+		return s.fill(ctx, draft, split, &restore.ShardData{})
 	})
 	if err == nil {
 		_, _, err = s.makePlan(ctx, req) // check again, because the old shard may have regained its quorum meanwhile
 	}
 	if err == nil {
-		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: reshard}, Node: p.Node, Source: p.Source})
+		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: split}, Node: p.Node, Source: p.Source})
 	}
 	if err != nil {
 		s.Log.Warn("could not recover a shard", "shard", p.Shard, "error", err)
-		_ = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Abort{Abort: reshard.To}}) // the caller needs the first error
+		_ = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Abort{Abort: split.To}}) // the caller needs the first error
 		return nil, err
 	}
 
-	s.Log.Info("recovered a shard", "shard", p.Shard, "new", reshard.To, "source", p.Source, "actor", actor)
+	s.Log.Info("recovered a shard", "shard", p.Shard, "new", split.To, "source", p.Source, "actor", actor)
 	return p, nil
 }
 
@@ -168,35 +168,35 @@ func (s *Server) record(ctx context.Context, actor string, step *rpc.RecoverySte
 	return s.Control.Change(ctx, &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_RecoveryStep{RecoveryStep: step}}).Err()
 }
 
-func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, state *rpc.ControlState) error {
-	shard := s.Node.Shard(reshard.From)
+func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, split *rpc.Cut, state *rpc.ControlState) error {
+	shard := s.Node.Shard(split.From)
 	if shard == nil {
 		return replica.ErrClosed
 	}
 	frozen := shard.Freeze(ctx)
 	defer func() { _ = frozen.Close() }()
 
-	source, err := restore.ReplicaSource(state, reshard.From, frozen)
+	source, err := restore.ReplicaSource(state, split.From, frozen)
 	if err != nil {
 		return err
 	}
-	data, err := restore.ChooseShard(ctx, state, reshard.From, []*restore.Source{source})
+	data, err := restore.ChooseShard(ctx, state, split.From, []*restore.Source{source})
 	if err != nil {
 		return err
 	}
-	return s.fill(ctx, draft, reshard, data)
+	return s.fill(ctx, draft, split, data)
 }
 
 // fill writes the new shard, with the tables, erasures and deletions that control has now.
-func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, data *restore.ShardData) error {
-	rebuild := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastReshard: reshard}
+func (s *Server) fill(ctx context.Context, draft *replica.Draft, split *rpc.Cut, data *restore.ShardData) error {
+	rebuild := &room.Restore{ID: split.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastSplit: split}
 	if rebuild.OldIndex != 0 { // the source has a history
-		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.History, rebuild.AddHistory), draft.Commit()); err != nil {
+		if err := cmp.Or(room.DivideStream(split, split.To, data.History, rebuild.AddHistory), draft.Commit()); err != nil {
 			return err
 		}
 	}
 	if rebuild.NewerSettings {
-		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.Settings, rebuild.AddSetting), draft.Commit()); err != nil {
+		if err := cmp.Or(room.DivideStream(split, split.To, data.Settings, rebuild.AddSetting), draft.Commit()); err != nil {
 			return err
 		}
 	}
@@ -211,7 +211,7 @@ func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cu
 	rebuild.ResumeMS = s.Now(ctx).UnixMilli()
 
 	if deletions := controlData.Deletions; deletions.Dropped && rebuild.OldIndex != 0 && data.Info.GetHistoryMs() < deletions.SinceMS {
-		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", formatTime(deletions.SinceMS))
+		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", split.From, "recorded_since", formatTime(deletions.SinceMS))
 	}
 	return rebuild.Finish(controlData.Erasures, controlData.Deletions.Records)
 }

@@ -93,16 +93,16 @@ func (s *Shard) mayElect(candidate []byte, end election.LogEnd) bool {
 	return group.MayElect(end, a.logEnds)
 }
 
-// reachesEnd reports whether a request goes up to the end of the leader's log. Raft puts up to appendEntries entries into a
-// request, so one with fewer has reached the end. That does not hold for the requests that this package has shortened or
-// that notifyCommit has sent. They are recognised by their empty Leader field.
-func reachesEnd(req *raft.AppendEntriesRequest) bool {
+// reachesLeadersLogEnd reports whether a request goes up to the end of the leader's log. Raft puts up to appendEntries
+// entries into a request, so one with fewer has reached the end. That is not true of the requests that this package has
+// shortened or that notifyCommit has sent. They are recognised by their empty Leader field.
+func reachesLeadersLogEnd(req *raft.AppendEntriesRequest) bool {
 	return len(req.Leader) > 0 && req.PrevLogEntry > 0 && len(req.Entries) < appendEntries //nolint:staticcheck // Raft still sets Leader
 }
 
-// watchRefill returns a channel for Raft's response to a request that reaches the end of the leader's log. It forwards the
-// response, and first ends the abstention if Raft has accepted the request.
-func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
+// endAbstentionOnSuccess returns a channel for Raft's response to a request that reaches the end of the leader's log.
+// It forwards the response, and first ends the abstention if Raft has accepted the request.
+func (s *Shard) endAbstentionOnSuccess(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	responses := make(chan raft.RPCResponse, 1)
 	s.run(func(ctx context.Context) {
 		select {
@@ -110,7 +110,7 @@ func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse 
 			if resp, ok := response.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
 				s.endAbstention()
 			}
-			to <- response // it has room for one response
+			to <- response // it has space for one response
 		case <-ctx.Done():
 		}
 	})

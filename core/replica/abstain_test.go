@@ -85,23 +85,23 @@ func TestOnlyTheEndOfTheLeadersLogEndsAnAbstention(t *testing.T) {
 	t.Parallel()
 	request := func(entries int) *raft.AppendEntriesRequest {
 		req := &raft.AppendEntriesRequest{PrevLogEntry: 10, LeaderCommitIndex: 1000}
-		req.Leader = []byte("a") //nolint:staticcheck // see reachesEnd
+		req.Leader = []byte("a") //nolint:staticcheck // see reachesLeadersLogEnd
 		for i := range entries {
 			req.Entries = append(req.Entries, &raft.Log{Index: uint64(11 + i), Data: []byte("entry")})
 		}
 		return req
 	}
 
-	if !reachesEnd(request(2)) {
-		t.Error("a request with room for more entries does not reach the end")
+	if !reachesLeadersLogEnd(request(2)) {
+		t.Error("a request with space for more entries does not reach the end")
 	}
-	if reachesEnd(request(appendEntries)) {
+	if reachesLeadersLogEnd(request(appendEntries)) {
 		t.Error("a full request reaches the end")
 	}
 
 	shortened := request(2)
 	shorten(shortened, 1)
-	if reachesEnd(shortened) {
+	if reachesLeadersLogEnd(shortened) {
 		t.Error("a shortened request reaches the end")
 	}
 	if shortened.LeaderCommitIndex != 11 {

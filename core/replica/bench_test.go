@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// BenchmarkCommit measures durable messages of 128 bytes: per of them in each section, and outstanding sections at a
+// BenchmarkCommit measures durable messages of 128 bytes: per of them in each batch, and outstanding batches at a
 // time. Three nodes run in this process, on one disk. cpu-µs/msg includes all three nodes and the submitter.
 func BenchmarkCommit(b *testing.B) {
 	for _, k := range []struct {
@@ -30,7 +30,7 @@ func benchCommit(b *testing.B, per, outstanding int) {
 		cfg.Machine = func(uint32) machine.Machine { return &tally{} }
 	})
 	leader := c.leader(1)
-	section := tallySection(string(bytes.Repeat([]byte("x"), 128*per)))
+	batch := tallyBatch(string(bytes.Repeat([]byte("x"), 128*per)))
 	slots := make(chan struct{}, outstanding)
 	var waiting sync.WaitGroup
 	var failed atomic.Int64
@@ -43,7 +43,7 @@ func benchCommit(b *testing.B, per, outstanding int) {
 		slots <- struct{}{}
 		waiting.Add(1)
 		began := time.Now()
-		leader.Shard(1).Submit(section, func(_ int, _ any, err error) {
+		leader.Shard(1).Submit(batch, func(_ int, _ any, err error) {
 			if err != nil {
 				failed.Add(1)
 			}
@@ -55,11 +55,11 @@ func benchCommit(b *testing.B, per, outstanding int) {
 	waiting.Wait()
 	b.StopTimer()
 	if failed.Load() > 0 {
-		b.Fatalf("%d sections failed", failed.Load())
+		b.Fatalf("%d batches failed", failed.Load())
 	}
 	msgs := float64(n * per)
 	b.ReportMetric(msgs/time.Since(start).Seconds(), "msgs/s")
 	b.ReportMetric(float64((proc.CPUTime()-cpu).Microseconds())/msgs, "cpu-µs/msg")
-	b.ReportMetric(float64(latency.Load())/float64(n)/1e6, "ms/section")
-	b.ReportMetric(float64(n)/float64(leader.Shard(1).raft.LastIndex()-entries), "sections/entry")
+	b.ReportMetric(float64(latency.Load())/float64(n)/1e6, "ms/batch")
+	b.ReportMetric(float64(n)/float64(leader.Shard(1).raft.LastIndex()-entries), "batches/entry")
 }

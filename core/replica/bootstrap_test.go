@@ -80,6 +80,6 @@ func TestShardThatBeganAtIndexOneContinues(t *testing.T) {
 		t.Errorf("the log continues at %d", got)
 	}
 	if n := count(m, 1); n < 2 {
-		t.Errorf("%d sections are left", n)
+		t.Errorf("%d batches are left", n)
 	}
 }

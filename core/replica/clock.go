@@ -7,9 +7,9 @@ import (
 
 // A Clock is where a node reads the time.
 type Clock struct {
-	// Day returns the time of day. It may be wrong, and may jump. It is used only for the start of a shard's time, for
+	// Wall returns the wall-clock time. It may be wrong, and may jump. It is used only for the start of a shard's time, for
 	// the length of an outage (clock_election.go), and for times that people see. Default: time.Now.
-	Day func() time.Time
+	Wall func() time.Time
 	// Count returns a monotonic time that also counts while the machine is suspended. Default: the time since the
 	// machine was started, if the system provides it.
 	Count func() time.Duration
@@ -20,8 +20,8 @@ type Clock struct {
 
 // OrSystem returns c, with the system's clocks for the ones that are not set.
 func (c Clock) OrSystem() Clock {
-	if c.Day == nil {
-		c.Day = time.Now
+	if c.Wall == nil {
+		c.Wall = time.Now
 	}
 	if c.Count == nil {
 		c.Count, c.Boot = sinceBoot, bootID()
@@ -67,7 +67,7 @@ func (c *shardClock) now() int64 {
 
 func (c *shardClock) nowLocked() int64 {
 	if !c.known {
-		return c.clock.Day().UnixMilli()
+		return c.clock.Wall().UnixMilli()
 	}
 	return (c.zero + c.count()) / 1000
 }

@@ -60,7 +60,7 @@ func (v *voterReadings) at(term uint64, now time.Duration) []election.Reading {
 	return readings
 }
 
-// reading returns what this replica knows of the time. If the shard has none yet, that is the time of day.
+// reading returns what this replica knows of the time. If the shard has none yet, that is the wall-clock time.
 func (c *shardClock) reading() (reading election.Reading, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,15 +69,15 @@ func (c *shardClock) reading() (reading election.Reading, known bool) {
 	if c.sure {
 		reading.EstimateMS = reading.TimeMS
 	} else if c.saved.term == c.term && c.term != 0 {
-		// Assume that the shard's time is as far behind the time of day as it was when the clock was saved.
-		reading.EstimateMS = c.clock.Day().UnixMilli() - c.saved.behindMS
+		// Assume that the shard's time is as far behind the wall clock as it was when the clock was saved.
+		reading.EstimateMS = c.clock.Wall().UnixMilli() - c.saved.behindMS
 	}
 	return reading, c.known
 }
 
-// attachReading returns a channel for Raft's response to a vote request. It adds this replica's reading to the response,
-// and forwards it.
-func (s *Shard) attachReading(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
+// addClockToVoteResponse returns a channel for Raft's response to a vote request. It adds this replica's reading to the
+// response, and forwards it.
+func (s *Shard) addClockToVoteResponse(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	responses := make(chan raft.RPCResponse, 1)
 	s.run(func(ctx context.Context) {
 		select {
@@ -86,16 +86,16 @@ func (s *Shard) attachReading(to chan<- raft.RPCResponse) chan<- raft.RPCRespons
 			if reading, known := s.clock.reading(); isVote && known {
 				vote.Peers, _ = binary.Append(nil, binary.BigEndian, reading) // it has a fixed size
 			}
-			to <- response // it has room for one response
+			to <- response // it has space for one response
 		case <-ctx.Done():
 		}
 	})
 	return responses
 }
 
-// observeEntries follows the time of a new term as soon as its entries arrive. They may be committed, and this node may
-// be elected before it applies them.
-func (s *Shard) observeEntries(entries []*raft.Log) {
+// updateClockFromEntries follows the time of a new term as soon as its entries arrive. They may be committed, and this
+// node may be elected before it applies them.
+func (s *Shard) updateClockFromEntries(entries []*raft.Log) {
 	for _, entry := range slices.Backward(entries) {
 		if entry.Term <= s.clock.newestTerm() {
 			return

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
-// clockFile stores the shards' clocks relative to the machine's counter, and to its time of day. From the counter, the
-// next process knows how long the node was down. After a reboot, it can only estimate that from the time of day.
+// clockFile stores the shards' clocks relative to the machine's counter, and to its wall clock. From the counter, the
+// next process knows how long the node was down. After a reboot, it can only estimate that from the wall clock.
 const clockFile = "CLOCK"
 
 // storedClocks is the content of clockFile. The maps have the fields of savedClock, by shard. Up to 0.4.0, it has only Zeros.
@@ -28,7 +28,7 @@ type storedClocks struct {
 type savedClock struct {
 	term     uint64 // 0: unknown, and so is behindMS
 	zero     int64  // as in shardClock; 0: the machine has rebooted since
-	behindMS int64  // by how much it was behind this machine's time of day
+	behindMS int64  // by how much it was behind this machine's wall clock
 }
 
 // near reports whether two clocks are so close that the file need not be written again.
@@ -131,9 +131,9 @@ func (c *shardClock) save() (saved savedClock, ok bool) {
 		return c.saved, c.saved.term == c.term && c.term != 0
 	}
 
-	// A time of day that is behind the shard's time may be wrong, and a reboot may correct it. That jump must not look
+	// A wall clock that is behind the shard's time may be wrong, and a reboot may correct it. That jump must not look
 	// like an outage, so a negative difference is not saved.
-	behindMS := max(c.clock.Day().UnixMilli()-c.nowLocked(), 0)
+	behindMS := max(c.clock.Wall().UnixMilli()-c.nowLocked(), 0)
 	return savedClock{term: c.term, zero: c.zero, behindMS: behindMS}, true
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 )
 
-// watch is a Clock that a test controls: Day also depends on wrong, Count only on counted.
+// watch is a Clock that a test controls: Wall also depends on wrong, Count only on counted.
 type watch struct {
-	wrong   atomic.Int64 // error of the time of day, in nanoseconds
+	wrong   atomic.Int64 // error of the wall clock, in nanoseconds
 	counted atomic.Int64 // nanoseconds
 }
 
@@ -22,7 +22,7 @@ var birth = time.UnixMilli(1_800_000_000_000)
 
 func (w *watch) clock(boot string) Clock {
 	return Clock{
-		Day:   func() time.Time { return birth.Add(time.Duration(w.counted.Load() + w.wrong.Load())) },
+		Wall:  func() time.Time { return birth.Add(time.Duration(w.counted.Load() + w.wrong.Load())) },
 		Count: func() time.Duration { return time.Hour + time.Duration(w.counted.Load()) },
 		Boot:  boot,
 	}
@@ -41,7 +41,7 @@ func since(t *testing.T, m *member) time.Duration {
 	return time.UnixMilli(ms).Sub(birth)
 }
 
-// wrong lists errors of the time of day that have happened in practice, and similar ones.
+// wrong lists errors of the wall clock that have happened in practice, and similar ones.
 var wrong = []time.Duration{10 * time.Second, -10 * time.Second, time.Hour, -time.Hour, 25 * time.Hour, -25 * time.Hour}
 
 func TestWallClockJumpChangesNothing(t *testing.T) {
@@ -87,7 +87,7 @@ func newMachines(t *testing.T) *machines {
 	return m
 }
 
-// reboot stops some nodes for an outage. Afterwards, the time of day of each has the given error.
+// reboot stops some nodes for an outage. Afterwards, the wall clock of each has the given error.
 func (m *machines) reboot(outage time.Duration, clockErrors map[string]time.Duration) {
 	m.t.Helper()
 	stopped := map[string]*member{}
@@ -105,7 +105,7 @@ func (m *machines) reboot(outage time.Duration, clockErrors map[string]time.Dura
 		correct := m.watch.clock("")
 		bootedAt := correct.Count()
 		clock := Clock{
-			Day:   func() time.Time { return correct.Day().Add(clockErrors[id]) },
+			Wall:  func() time.Time { return correct.Wall().Add(clockErrors[id]) },
 			Count: func() time.Duration { return correct.Count() - bootedAt },
 			Boot:  fmt.Sprint(m.boots),
 		}
@@ -183,7 +183,7 @@ func TestClockFollowsEntriesOnArrival(t *testing.T) {
 	s.clock.clock = w.clock("")
 	s.clock.synchronize(5, birth.Add(time.Hour).UnixMilli())
 
-	s.observeEntries([]*raft.Log{
+	s.updateClockFromEntries([]*raft.Log{
 		{Term: 6, Type: raft.LogCommand, Data: tallyFrame(nil, birth.UnixMilli(), nil)},
 		{Term: 6, Type: raft.LogBarrier},
 	})
@@ -211,13 +211,13 @@ func TestSavedClockOfAnOlderTermIsIgnored(t *testing.T) {
 	}
 }
 
-// The leaders have different times of day, but the shard's time continues.
+// The leaders have different wall clocks, but the shard's time continues.
 func TestClockContinuesAcrossLeaders(t *testing.T) {
 	t.Parallel()
 	off := map[string]time.Duration{"a": 0, "b": -25 * time.Hour, "c": 25 * time.Hour}
 	c := three(t, func(cfg *Config) {
 		node := cfg.Node
-		cfg.Clock.Day = func() time.Time { return time.Now().Add(off[node]) }
+		cfg.Clock.Wall = func() time.Time { return time.Now().Add(off[node]) }
 	})
 	began := time.Now()
 	time0 := func() time.Time {

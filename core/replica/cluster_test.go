@@ -27,12 +27,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/ports"
 )
 
-// tally is a machine that counts sections and calculates a checksum over them. Two tallies are equal only if they
-// have applied the same sections in the same order.
+// tally is a machine that counts batches and calculates a checksum over them. Two tallies are equal only if they
+// have applied the same batches in the same order.
 type tally struct {
 	count uint64
 	sum   uint32
-	wide  bool // whether it also stores every section under its number
+	wide  bool // whether it also stores every batch under its number
 	time  int64
 	due   int64
 	calls atomic.Int64 // calls of Apply since the start
@@ -82,9 +82,9 @@ func (t *tally) Apply(index uint64, payload []byte, b machine.Batch) (any, error
 	return out, nil
 }
 
-func (t *tally) Time() int64      { return t.time }
-func (t *tally) sections() uint64 { return t.count }
-func (t *tally) Due() int64       { return t.due }
+func (t *tally) Time() int64     { return t.time }
+func (t *tally) batches() uint64 { return t.count }
+func (t *tally) Due() int64      { return t.due }
 
 func tallyTime(payload []byte) int64 {
 	if len(payload) < 8 {
@@ -93,11 +93,11 @@ func tallyTime(payload []byte) int64 {
 	return int64(binary.BigEndian.Uint64(payload))
 }
 
-func tallyFrame(dst []byte, timeMS int64, sections []byte) []byte {
-	return append(binary.BigEndian.AppendUint64(dst, uint64(timeMS)), sections...)
+func tallyFrame(dst []byte, timeMS int64, batches []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(dst, uint64(timeMS)), batches...)
 }
 
-func tallySection(body string) []byte {
+func tallyBatch(body string) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
@@ -218,7 +218,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 			return m.tally[s]
 		},
 		Codec: func(uint32) Codec {
-			return Codec{Frame: tallyFrame, Time: tallyTime, Term: func(node string) []byte { return tallySection("term " + node) }}
+			return Codec{Frame: tallyFrame, Time: tallyTime, Term: func(node string) []byte { return tallyBatch("term " + node) }}
 		},
 		Applied: func(shard uint32, index uint64, effects any) {
 			if f := m.applied.Load(); f != nil {
@@ -227,7 +227,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 		},
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			if c.isPartitioned(id) || c.isPartitioned(c.idAt(addr)) {
-				return nil, errors.New("cut")
+				return nil, errors.New("partitioned")
 			}
 			var d net.Dialer
 			conn, err := d.DialContext(ctx, "tcp", addr)
@@ -448,14 +448,14 @@ type response struct {
 	err     error
 }
 
-// submit proposes one section on m and waits for the outcome.
+// submit proposes one batch on m and waits for the outcome.
 func submit(m *member, shard uint32, body string) response {
 	got := make(chan response, 2)
-	m.Shard(shard).Submit(tallySection(body), func(i int, effects any, err error) { got <- response{i, effects, err} })
+	m.Shard(shard).Submit(tallyBatch(body), func(i int, effects any, err error) { got <- response{i, effects, err} })
 	return <-got
 }
 
-// put commits a section exactly once, even if the leader changes meanwhile.
+// put commits a batch exactly once, even if the leader changes meanwhile.
 func (c *cluster) put(shard uint32, body string) {
 	c.t.Helper()
 	c.onLeader(shard, fmt.Sprintf("commit %.40q", body), func(leader *member) error {
@@ -470,7 +470,7 @@ func (c *cluster) put(shard uint32, body string) {
 	})
 }
 
-// appliedAfter reports whether body is among the sections that follow the first skip ones.
+// appliedAfter reports whether body is among the batches that follow the first skip ones.
 func (c *cluster) appliedAfter(shard uint32, skip uint64, body string) (found bool) {
 	c.t.Helper()
 	c.onLeader(shard, "apply all earlier entries", func(leader *member) error {
@@ -480,8 +480,8 @@ func (c *cluster) appliedAfter(shard uint32, skip uint64, body string) (found bo
 
 		state, closer := leader.Shard(shard).Reader()
 		defer closer.Close()
-		return state.Scan(binary.BigEndian.AppendUint64([]byte("s/"), skip+1), []byte("s0"), false, func(_, section []byte) bool {
-			found = string(section) == body
+		return state.Scan(binary.BigEndian.AppendUint64([]byte("s/"), skip+1), []byte("s0"), false, func(_, batch []byte) bool {
+			found = string(batch) == body
 			return !found
 		})
 	})
@@ -542,7 +542,7 @@ func dump(m *member, shard uint32) []byte {
 }
 
 func count(m *member, shard uint32) (n uint64) {
-	m.Shard(shard).View(func(mm machine.Machine, _ machine.Reader) { n = mm.(interface{ sections() uint64 }).sections() })
+	m.Shard(shard).View(func(mm machine.Machine, _ machine.Reader) { n = mm.(interface{ batches() uint64 }).batches() })
 	return n
 }
 
@@ -560,7 +560,7 @@ func setKey(m *member, shard uint32, key, value []byte) error {
 	return b.Commit()
 }
 
-// The leader is cut off while the followers store its entry. They commit it, but the leader cannot know that.
+// The leader is partitioned while the followers store its entry. They commit it, but the leader cannot know that.
 func TestPutCommitsOnceAcrossAnElection(t *testing.T) {
 	t.Parallel()
 	var onWrite atomic.Pointer[func(node string)]
@@ -574,16 +574,16 @@ func TestPutCommitsOnceAcrossAnElection(t *testing.T) {
 	})
 	c.equal(1)
 	leader := c.leader(1).cfg.Node
-	cutOff := sync.OnceFunc(func() { c.setPartitioned(leader, true) })
+	partitioned := sync.OnceFunc(func() { c.setPartitioned(leader, true) })
 	onWrite.Store(new(func(node string) {
 		if node != leader {
-			cutOff()
+			partitioned()
 		}
 	}))
 
 	c.put(1, "only once")
 
 	if got := bytes.Count(dump(c.leader(1), 1), []byte("only once")); got != 1 {
-		t.Errorf("the section was applied %d times, want 1", got)
+		t.Errorf("the batch was applied %d times, want 1", got)
 	}
 }

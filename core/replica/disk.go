@@ -12,10 +12,10 @@ import (
 	"github.com/barrage-im/barrage/core/diskspace"
 )
 
-// diskGuard limits the effects of a full disk. First, new content is rejected, and other voters lead if they can. If
+// diskMonitor limits the effects of a full disk. First, new content is rejected, and other voters lead if they can. If
 // the disk gets even fuller, this node stops voting: a leader that cannot write would be elected again and again.
 // When there is space again, it asks to be reopened.
-type diskGuard struct {
+type diskMonitor struct {
 	node        *Node
 	openedDir   os.FileInfo // the data directory; nil if os.Stat failed
 	free, total atomic.Uint64
@@ -24,7 +24,7 @@ type diskGuard struct {
 	reopen      sync.Once
 }
 
-// ballastFile only takes up space. It is removed when the disk is nearly full, which gives the node room to work.
+// ballastFile only takes up space. It is removed when the disk is nearly full, which gives the node space to work.
 const ballastFile = "BALLAST"
 
 // errSpaceFreed ends a node that has stopped voting, because a Raft instance cannot be started twice.
@@ -41,8 +41,8 @@ func RemoveBallast(dir string) {
 	_ = os.Remove(filepath.Join(dir, ballastFile)) // there may be none
 }
 
-func newDiskGuard(n *Node) *diskGuard {
-	d := &diskGuard{node: n}
+func newDiskMonitor(n *Node) *diskMonitor {
+	d := &diskMonitor{node: n}
 	d.openedDir, _ = os.Stat(n.cfg.Dir)
 	d.measure()
 
@@ -55,7 +55,7 @@ func newDiskGuard(n *Node) *diskGuard {
 	return d
 }
 
-func (d *diskGuard) refusing() bool { return d.nearlyFull.Load() }
+func (d *diskMonitor) refusing() bool { return d.nearlyFull.Load() }
 
 // NearlyFull reports whether this node's disk has no space for new content. Submit accepts everything until the node
 // stops voting, because expiry and the remedies need entries too. So its callers must leave new content out.
@@ -83,7 +83,7 @@ func (l DiskLimits) midpoint(total uint64) uint64 {
 }
 
 // missingBytes returns how many bytes must be freed so that writing size bytes leaves the reserve untouched.
-func (d *diskGuard) missingBytes(size uint64) uint64 {
+func (d *diskMonitor) missingBytes(size uint64) uint64 {
 	need := size + d.node.cfg.Disk.reserve(d.total.Load())
 	return need - min(need, d.free.Load())
 }
@@ -91,7 +91,7 @@ func (d *diskGuard) missingBytes(size uint64) uint64 {
 // admitsCopy reports whether the next part of a shard's copy may be written. It measures again, because a copy can fill
 // the disk between two checks. A replica that already has a state may use the space down to the midpoint, because its old
 // state is deleted afterwards. s is nil for a new shard.
-func (d *diskGuard) admitsCopy(s *Shard) bool {
+func (d *diskMonitor) admitsCopy(s *Shard) bool {
 	free, total, err := d.statfs()
 	limit := d.node.cfg.Disk.reserve(total)
 	if s != nil && s.AppliedIndex() > 0 {
@@ -100,7 +100,7 @@ func (d *diskGuard) admitsCopy(s *Shard) bool {
 	return err != nil || free >= limit // measure reports the error
 }
 
-func (d *diskGuard) layBallast() error {
+func (d *diskMonitor) layBallast() error {
 	f, err := os.OpenFile(filepath.Join(d.node.cfg.Dir, ballastFile), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -108,7 +108,7 @@ func (d *diskGuard) layBallast() error {
 	return errors.Join(allocate(f, d.node.cfg.Disk.Ballast), f.Close())
 }
 
-func (d *diskGuard) statfs() (free, total uint64, err error) {
+func (d *diskMonitor) statfs() (free, total uint64, err error) {
 	if measure := d.node.cfg.Disk.Measure; measure != nil {
 		free, total = measure()
 		return free, total, nil
@@ -117,7 +117,7 @@ func (d *diskGuard) statfs() (free, total uint64, err error) {
 }
 
 // measure reads the free space, and returns whether this node should stop voting.
-func (d *diskGuard) measure() (stop bool) {
+func (d *diskMonitor) measure() (stop bool) {
 	free, total, err := d.statfs()
 	if err != nil {
 		d.node.log.Warn("could not read the free disk space", "error", err)
@@ -145,7 +145,7 @@ func (d *diskGuard) measure() (stop bool) {
 
 // check stops this node's replicas when the disk is full, and requests a restart when it has space again. Node.watchDisk
 // calls it periodically.
-func (d *diskGuard) check() {
+func (d *diskMonitor) check() {
 	if why := d.checkDir(); why != nil {
 		d.node.fatal(why)
 		return
@@ -179,7 +179,7 @@ func (d *diskGuard) check() {
 
 // checkDir returns an error if the data directory is no longer the one that was opened: it was removed, or its volume was
 // unmounted. Open files can still be written then, but the data is lost.
-func (d *diskGuard) checkDir() error {
+func (d *diskMonitor) checkDir() error {
 	dir := d.node.cfg.Dir
 	current, err := os.Stat(dir)
 	switch {

@@ -39,7 +39,7 @@ func TestRealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
 			break
 		}
 		if a := submit(m, 1, body); a.err != nil {
-			t.Fatalf("after %d acknowledged sections: %v", acked, a.err)
+			t.Fatalf("after %d acknowledged batches: %v", acked, a.err)
 		}
 		acked++
 	}
@@ -57,7 +57,7 @@ func TestRealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
 	m = c.must(c.restart(m, func(cfg *Config) { cfg.Disk = DiskLimits{RefuseFraction: 0.01} }))
 	c.leader(1)
 	if n := count(m, 1); n < uint64(acked) {
-		t.Fatalf("%d sections after restart, %d were acknowledged", n, acked)
+		t.Fatalf("%d batches after restart, %d were acknowledged", n, acked)
 	}
 }
 

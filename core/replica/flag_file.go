@@ -16,7 +16,7 @@ import (
 type flagFile struct {
 	path string
 	mu   sync.Mutex             // held while the file is changed
-	why  atomic.Pointer[string] // nil: the condition does not hold
+	why  atomic.Pointer[string] // nil: the condition is false
 }
 
 func (f *flagFile) open(path string) error {

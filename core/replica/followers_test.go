@@ -270,13 +270,13 @@ func stuckDisks(t *testing.T) (*cluster, func(ids ...string)) {
 	}
 }
 
-func TestLeaderWithSlowDiskHandsOver(t *testing.T) {
+func TestLeaderWithSlowDiskStepsDown(t *testing.T) {
 	t.Parallel()
 	c, stop := stuckDisks(t)
 	slow, others := c.roles(1)
 	c.equal(1)
 	stop(slow.cfg.Node)
-	slow.Shard(1).Submit(tallySection("waits for the disk"), func(int, any, error) {})
+	slow.Shard(1).Submit(tallyBatch("waits for the disk"), func(int, any, error) {})
 	eventually(t, "another node to acknowledge", func() bool {
 		return submit(others[0], 1, "x").err == nil || submit(others[1], 1, "x").err == nil
 	})
@@ -285,7 +285,7 @@ func TestLeaderWithSlowDiskHandsOver(t *testing.T) {
 	}
 }
 
-func TestLeaderWithStalledDiskHandsOverAcrossBridge(t *testing.T) {
+func TestLeaderWithStalledDiskStepsDownAcrossBridge(t *testing.T) {
 	t.Parallel()
 	c, stop := stuckDisks(t)
 	slow, others := c.roles(1)
@@ -293,7 +293,7 @@ func TestLeaderWithStalledDiskHandsOverAcrossBridge(t *testing.T) {
 	c.freeze(slow.cfg.Node, others[0].cfg.Node, true)
 	defer c.freeze(slow.cfg.Node, others[0].cfg.Node, false)
 	stop(slow.cfg.Node)
-	slow.Shard(1).Submit(tallySection("waits for the disk"), func(int, any, error) {})
+	slow.Shard(1).Submit(tallyBatch("waits for the disk"), func(int, any, error) {})
 	eventually(t, "another node to acknowledge", func() bool {
 		return submit(others[0], 1, "x").err == nil || submit(others[1], 1, "x").err == nil
 	})
@@ -316,7 +316,7 @@ func TestSnapshotForRemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 }
 
 // The others would relay their proposals to the wrong address.
-func TestLeaderWithWrongAddressHandsOver(t *testing.T) {
+func TestLeaderWithWrongAddressStepsDown(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
@@ -326,7 +326,7 @@ func TestLeaderWithWrongAddressHandsOver(t *testing.T) {
 	wrong := c.must(c.restart(old, func(cfg *Config) { cfg.Address = "127.0.0.1:1" })).Shard(1)
 	c.put(1, "before")
 	c.equal(1)
-	// A transfer would refuse this node, so it is told to start an election. Every leader writes a section with its name.
+	// A transfer would refuse this node, so it is told to start an election. Every leader writes a batch with its name.
 	eventually(t, "the node to lead", func() bool {
 		if has(c.nodes[id], "term "+id) {
 			return true
@@ -349,7 +349,7 @@ func TestLeaderStaysIfAllDisksAreSlow(t *testing.T) {
 	s := c.leader(1).Shard(1)
 	c.equal(1)
 	stop("a", "b", "c")
-	s.Submit(tallySection("waits for the disks"), func(int, any, error) {})
+	s.Submit(tallyBatch("waits for the disks"), func(int, any, error) {})
 	eventually(t, "the disk to count as slow", func() bool { return s.slowDisk(time.Now()) })
 	if to, ok := s.fasterVoter(time.Now()); ok {
 		t.Errorf("the leadership would go to %s", to.ID)

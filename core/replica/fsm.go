@@ -31,7 +31,7 @@ func (f fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // failed is the response for an entry that could not be applied.
 type failed struct{ err error }
 
-// applied holds the effects of one entry until the Applied callback is called.
+// applied keeps the effects of one entry until the Applied callback is called.
 type applied struct {
 	index   uint64
 	effects any
@@ -131,12 +131,12 @@ func (s *Shard) applyLocked(logs []*raft.Log, responses []any) (appliedEntries [
 				return nil, err
 			}
 		default:
-			lastReshard := s.lastReshard()
+			lastSplit := s.lastSplit()
 			effects, err := s.apply(entry.Index, entry.Data)
 			if err != nil {
 				return nil, &applyError{s.id, entry.Index, err}
 			}
-			if err := s.splitIfDecided(lastReshard, &pos); err != nil {
+			if err := s.splitIfDecided(lastSplit, &pos); err != nil {
 				return nil, err
 			}
 

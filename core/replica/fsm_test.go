@@ -66,7 +66,7 @@ func withIdleReplica(t *testing.T, name string, test func(*idleReplica)) {
 	})
 }
 
-var goodEntry = string(tallyFrame(nil, 1, tallySection("acknowledged")))
+var goodEntry = string(tallyFrame(nil, 1, tallyBatch("acknowledged")))
 
 func (r *idleReplica) appendEntry(payload string) *raft.Log {
 	r.t.Helper()
@@ -103,7 +103,7 @@ func (r *idleReplica) wantUnchanged() {
 		r.t.Errorf("the state is at index %d, want 1", got)
 	}
 	if got := count(r.host, 1); got != 1 {
-		r.t.Errorf("the machine has %d sections, want 1", got)
+		r.t.Errorf("the machine has %d batches, want 1", got)
 	}
 }
 
@@ -414,8 +414,8 @@ func TestReplacedDataDirectoryIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	guard := &diskGuard{node: &Node{cfg: Config{Dir: t.TempDir()}}, openedDir: opened}
-	if guard.checkDir() == nil {
+	monitor := &diskMonitor{node: &Node{cfg: Config{Dir: t.TempDir()}}, openedDir: opened}
+	if monitor.checkDir() == nil {
 		t.Error("another directory is accepted")
 	}
 }

@@ -31,7 +31,7 @@ func (i impostor) Close() error              { return nil }
 func (i impostor) Addr() net.Addr            { return &net.UnixAddr{Name: "impostor"} }
 
 // Valid requests with an old term, from a node that is not a member. The snapshot claims to have 1 TB and
-// is then held open. The shard must keep working.
+// is then kept open. The shard must keep working.
 func TestRequestsOfAnOldTermChangeNothing(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, func(cfg *Config) { cfg.hooks.stall = 300 * time.Millisecond })

@@ -11,8 +11,15 @@ import (
 	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
-// intercept is the goroutine that passes requests on to Raft. It answers those that Raft would get wrong: requests for a
-// vote during an abstention (abstain.go), and repetitions of what this replica already has.
+// intercept is the goroutine that stands between the peers and the local Raft. It passes each request on, except where
+// Raft would get it wrong or knows too little:
+//
+//	pre-vote  refused during an abstention (abstain.go), and briefly for a slow candidate (slow_leader.go)
+//	vote      refused during an abstention; otherwise the response gets this replica's clock (clock_election.go)
+//	entries   may end an abstention and set the clock; those that this replica has truncated are removed
+//	snapshot  confirmed without being installed if this replica already has its last entry
+//
+// docs/internals/raft.md gives the invariant of each case.
 func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	for {
@@ -23,32 +30,36 @@ func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 			return
 		}
 
-		standsNext := false
+		campaignAfterVote := false
 		switch req := call.Command.(type) {
 		case *raft.RequestPreVoteRequest:
-			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) || s.awaitsFasterCandidate(string(req.ID), time.Now()) {
+			candidateLogEnd := election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}
+			if !s.mayElect(req.ID, candidateLogEnd) || s.shouldWaitForFasterCandidate(string(req.ID), time.Now()) {
 				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
 
 		case *raft.RequestVoteRequest:
-			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
+			candidateLogEnd := election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}
+			if !s.mayElect(req.ID, candidateLogEnd) {
 				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
-			call.RespChan = s.attachReading(call.RespChan)
-			standsNext = s.blocksTakeOver(req)
+
+			call.RespChan = s.addClockToVoteResponse(call.RespChan)
+			campaignAfterVote = s.shouldCampaignInstead(req)
 
 		case *raft.AppendEntriesRequest:
-			if s.abstention.isSet() && reachesEnd(req) {
-				call.RespChan = s.watchRefill(call.RespChan)
+			if s.abstention.isSet() && reachesLeadersLogEnd(req) {
+				call.RespChan = s.endAbstentionOnSuccess(call.RespChan)
 			}
-			s.observeEntries(req.Entries)
+
+			s.updateClockFromEntries(req.Entries)
 			s.skipTruncated(req)
 
 		case *raft.InstallSnapshotRequest:
 			// Raft would erase the whole log, with the newer entries that this replica has confirmed.
-			if s.hasSnapshot(ctx, toRaft, req) {
+			if s.hasLastEntryOfSnapshot(ctx, toRaft, req) {
 				_, err := io.Copy(io.Discard, call.Reader)
 				call.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: err == nil}, err)
 				continue
@@ -65,16 +76,16 @@ func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 		}
 
 		// Raft must see the candidate's term first, so that this election has a higher one.
-		if standsNext {
+		if campaignAfterVote {
 			s.startElection()
 		}
 	}
 }
 
-// hasSnapshot reports whether this replica has the entry at which a snapshot ends. It sends the local Raft a probe:
-// an empty AppendEntries, which succeeds only if that entry exists. The probe queues behind the requests that Raft
-// is still working on, so the answer takes them into account.
-func (s *Shard) hasSnapshot(ctx context.Context, toRaft chan<- raft.RPC, req *raft.InstallSnapshotRequest) bool {
+// hasLastEntryOfSnapshot reports whether this replica has the entry at which a snapshot ends. It sends the local Raft a
+// probe: an empty AppendEntries, which succeeds only if that entry exists. The probe queues behind the requests that
+// Raft is still working on, so the answer takes them into account.
+func (s *Shard) hasLastEntryOfSnapshot(ctx context.Context, toRaft chan<- raft.RPC, req *raft.InstallSnapshotRequest) bool {
 	if req.LastLogIndex == 0 {
 		return false
 	}

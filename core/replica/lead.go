@@ -22,7 +22,7 @@ type leadership struct {
 	stuckSince atomic.Int64 // when Raft began to refuse entries because of a transfer, as steady.Nano; 0: it accepts them
 
 	misaddressed atomic.Bool // the latest result of checkAddress
-	nextHandOver time.Time   // leaveIfUseless does nothing before this time; owned by the goroutine lead
+	nextStepDown time.Time   // stepDownIfUnhealthy does nothing before this time; owned by the goroutine lead
 	nextTakeOver time.Time   // the same for replaceSlowLeader; owned by the prober
 
 	mu      sync.Mutex // guards the field below
@@ -57,7 +57,7 @@ func (s *Shard) leaderChanged() {
 }
 
 // lead is the goroutine that follows elections. It opens and closes the proposer, and proposes ticks and the first
-// section of a term.
+// batch of a term.
 func (s *Shard) lead(ctx context.Context) {
 	observations := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
@@ -84,7 +84,7 @@ func (s *Shard) lead(ctx context.Context) {
 		case <-tick.C:
 			s.updateMetrics()
 			if s.elected.Load() {
-				s.leaveIfUseless(time.Now())
+				s.stepDownIfUnhealthy(time.Now())
 				s.tick()
 				s.checkStuck(ctx)
 			} else {
@@ -135,11 +135,11 @@ func (s *Shard) setLeading(lead bool) {
 	s.leaderChanged()
 }
 
-// startTerm opens the proposer. The term's first section is proposed before all others. Until it is applied, this
+// startTerm opens the proposer. The term's first batch is proposed before all others. Until it is applied, this
 // node may not have applied all entries of earlier leaders.
 func (s *Shard) startTerm(term uint64) {
 	if s.codec.Term == nil {
-		// This shard has no first section, so a barrier shows when the earlier entries are applied.
+		// This shard has no first batch, so a barrier shows when the earlier entries are applied.
 		s.proposer.lead(nil)
 		f := s.raft.Barrier(0)
 		s.run(func(context.Context) {
@@ -150,7 +150,7 @@ func (s *Shard) startTerm(term uint64) {
 		return
 	}
 
-	s.proposer.lead([]section{{bytes: s.codec.Term(s.node.cfg.Node), done: func(_ int, _ any, err error) {
+	s.proposer.lead([]commandBatch{{bytes: s.codec.Term(s.node.cfg.Node), done: func(_ int, _ any, err error) {
 		switch {
 		case err == nil:
 			s.termStarted(term)
@@ -167,7 +167,7 @@ func (s *Shard) termStarted(term uint64) {
 }
 
 // tick proposes an entry when the machine is due and no other entry moves its clock, or when the log has been silent
-// for too long. It also proposes a term's first section again if a transfer has refused it.
+// for too long. It also proposes a term's first batch again if a transfer has refused it.
 func (s *Shard) tick() {
 	if !s.leading.Load() && s.stuckSince.Load() != 0 {
 		s.startTerm(s.raft.CurrentTerm())
@@ -183,7 +183,7 @@ func (s *Shard) tick() {
 	}
 }
 
-// idle reports whether no section needs an entry or is in flight, and the time since the last entry.
+// idle reports whether no batch needs an entry or is in flight, and the time since the last entry.
 func (p *proposer) idle() (silent time.Duration, idle bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

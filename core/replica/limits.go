@@ -9,12 +9,12 @@ import (
 
 // Limits, each with its unit and the reason for the number.
 const (
-	// entryBytes is the size at which a log entry is closed; its last section may exceed it. With 256 messages of 128
+	// entryBytes is the size at which a log entry is closed; its last batch may exceed it. With 256 messages of 128
 	// bytes in one entry, a message costs 1/24 of what it costs alone. Above 64 KiB, fsync time grows with the size.
 	entryBytes = 64 << 10
-	// MaxSection bounds one section, in bytes. The largest one is a policy table.
-	MaxSection = 1 << 20
-	// maxPending bounds the queued sections of one shard, in bytes. It is one second of full entries on a disk with
+	// MaxCommandBatch bounds one batch, in bytes. The largest one is a policy table.
+	MaxCommandBatch = 1 << 20
+	// maxPending bounds the queued batches of one shard, in bytes. It is one second of full entries on a disk with
 	// 256 syncs per second.
 	maxPending = 16 << 20
 	// maxInFlight bounds the proposed entries that are not applied yet. With 64 KiB entries and 80 ms between
@@ -46,12 +46,12 @@ const (
 	// thousand messages a second writes 200 entries, and a message waits 2.5 ms on average.
 	paceEvery = 5 * time.Millisecond
 	paceBytes = 8 << 10
-	// paceSlack delays a paced entry's timer, so that an arriving section usually wakes the proposer first, which is cheaper.
+	// paceSlack delays a paced entry's timer, so that an arriving batch usually wakes the proposer first, which is cheaper.
 	paceSlack = time.Millisecond
-	// The pacer counts a wait as useful if the entry has collected at least paceSections sections. That takes about 500
-	// sections a second.
-	paceSections = 3
-	// After at most paceCredit useless waits in a row, the pacer is off for at least paceRest entries, so
+	// The pacer counts a wait as useful if the entry has collected at least paceBatches batches. That takes about 500
+	// batches a second.
+	paceBatches = 3
+	// After at most paceCredit wasted waits in a row, the pacer is off for at least paceRest entries, so
 	// that its attempts delay less than one entry in a hundred.
 	paceCredit = 6
 	paceRest   = 128
@@ -75,9 +75,9 @@ const (
 	minRequest = 256 << 10
 	// logCache is the number of recent entries that a shard keeps in memory for followers.
 	logCache = 64
-	// maxRequest bounds one Raft request, in bytes: appendEntries entries, each of entryBytes plus one MaxSection.
+	// maxRequest bounds one Raft request, in bytes: appendEntries entries, each of entryBytes plus one MaxCommandBatch.
 	// Snapshots are not included.
-	maxRequest = appendEntries * (entryBytes + MaxSection)
+	maxRequest = appendEntries * (entryBytes + MaxCommandBatch)
 	// rpcTimeout bounds the wait for a peer's response.
 	rpcTimeout = raftnet.RPCTimeout
 

@@ -28,7 +28,7 @@ func shortageMark(shortage rpc.Shortage) uint64 { return math.MaxUint64 - uint64
 func (n *Node) Shortage() rpc.Shortage { return n.cfg.Shortage() }
 
 // Shortage returns the worst shortage of this node and of the voters that respond to it as the leader. Submit accepts
-// everything nevertheless: its callers must mark the sections, so that all replicas refuse the same commands.
+// everything nevertheless: its callers must mark the batches, so that all replicas refuse the same commands.
 func (s *Shard) Shortage() rpc.Shortage {
 	own := s.node.Shortage()
 	for shortage := rpc.Shortage_SHORTAGE_KEYS; shortage > own; shortage-- {

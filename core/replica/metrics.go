@@ -10,26 +10,26 @@ import (
 type metrics struct {
 	reported map[uint32]bool // owned by ReportLeaders
 
-	entries, sections, bytes, skipped, notified *prometheus.CounterVec
-	commit, apply, fsync                        *prometheus.HistogramVec
-	leader, known, unreachable, pending         *prometheus.GaugeVec
-	refused                                     *prometheus.CounterVec // by reason
-	snapshotBytes                               *prometheus.CounterVec // by direction
-	conns                                       *prometheus.CounterVec // refused, by reason
-	diskFree, diskTotal                         prometheus.Gauge
-	lag, problem, rooms                         *prometheus.GaugeVec
-	nodeSlow                                    *prometheus.GaugeVec // by node
-	overruns                                    *prometheus.CounterVec
+	entries, batches, bytes, skipped, notified *prometheus.CounterVec
+	commit, apply, fsync                       *prometheus.HistogramVec
+	leader, known, unreachable, pending        *prometheus.GaugeVec
+	refused                                    *prometheus.CounterVec // by reason
+	snapshotBytes                              *prometheus.CounterVec // by direction
+	conns                                      *prometheus.CounterVec // refused, by reason
+	diskFree, diskTotal                        prometheus.Gauge
+	lag, problem, rooms                        *prometheus.GaugeVec
+	nodeSlow                                   *prometheus.GaugeVec // by node
+	overruns                                   *prometheus.CounterVec
 }
 
 type shardMetrics struct {
-	entries, sections, bytes, skipped, notified prometheus.Counter
-	commit, apply, fsync                        prometheus.Observer
-	leader, known, unreachable, pending         prometheus.Gauge
-	refused, snapshotBytes                      *prometheus.CounterVec
-	lag, rooms                                  prometheus.Gauge
-	problem                                     *prometheus.GaugeVec // by reason
-	overruns                                    prometheus.Counter
+	entries, batches, bytes, skipped, notified prometheus.Counter
+	commit, apply, fsync                       prometheus.Observer
+	leader, known, unreachable, pending        prometheus.Gauge
+	refused, snapshotBytes                     *prometheus.CounterVec
+	lag, rooms                                 prometheus.Gauge
+	problem                                    *prometheus.GaugeVec // by reason
+	overruns                                   prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
@@ -51,7 +51,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 
 	m := &metrics{
 		entries:       count("entries_total", "Log entries proposed by this node.", "shard"),
-		sections:      count("sections_total", "Sections proposed by this node.", "shard"),
+		batches:       count("sections_total", "Batches of commands proposed by this node.", "shard"),
 		bytes:         count("entry_bytes_total", "Bytes of log entries proposed by this node.", "shard"),
 		skipped:       count("skipped_entries_total", "Replayed entries that the state already contained.", "shard"),
 		notified:      count("told_total", "Messages that only notified a follower of a commit.", "shard"),
@@ -62,7 +62,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		known:         gauge("leader_known", "1 while this node knows a leader of the shard, or is the leader.", "shard"),
 		unreachable:   gauge("unreachable_peers", "Replicas that do not respond to this node, while it leads the shard.", "shard"),
 		pending:       gauge("pending_bytes", "Bytes that are queued to be proposed.", "shard"),
-		refused:       count("refused_total", "Sections that were not proposed or whose outcome is unknown, by reason.", "reason"),
+		refused:       count("refused_total", "Batches of commands that were not proposed or whose outcome is unknown, by reason.", "reason"),
 		snapshotBytes: count("snapshot_bytes_total", "Bytes of snapshots sent to and received from other nodes.", "direction"),
 		conns:         count("refused_connections_total", "Raft connections that were refused, by reason.", "reason"),
 		lag:           gauge("lag_seconds", "For how long this replica has lacked an entry that its leader has applied.", "shard"),
@@ -89,7 +89,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		return m, nil
 	}
 	for _, c := range []prometheus.Collector{
-		m.entries, m.sections, m.bytes, m.skipped, m.notified, m.commit, m.apply, m.fsync, m.leader, m.known, m.unreachable, m.pending,
+		m.entries, m.batches, m.bytes, m.skipped, m.notified, m.commit, m.apply, m.fsync, m.leader, m.known, m.unreachable, m.pending,
 		m.refused, m.snapshotBytes, m.conns, m.diskFree, m.diskTotal, m.lag, m.problem, m.rooms, m.overruns, m.nodeSlow,
 	} {
 		if err := reg.Register(c); err != nil {
@@ -103,7 +103,7 @@ func (m *metrics) shard(id uint32) *shardMetrics {
 	label := strconv.FormatUint(uint64(id), 10)
 	return &shardMetrics{
 		entries:       m.entries.WithLabelValues(label),
-		sections:      m.sections.WithLabelValues(label),
+		batches:       m.batches.WithLabelValues(label),
 		bytes:         m.bytes.WithLabelValues(label),
 		skipped:       m.skipped.WithLabelValues(label),
 		notified:      m.notified.WithLabelValues(label),

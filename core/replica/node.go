@@ -22,7 +22,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
-// A Node holds this process's replicas. Close ends everything
+// A Node contains this process's replicas. Close ends everything
 // that Open started.
 type Node struct {
 	// Set by Open, never changed.
@@ -32,7 +32,7 @@ type Node struct {
 	metrics *metrics
 	lock    *os.File
 	store   *store.Store
-	disk    *diskGuard
+	disk    *diskMonitor
 	prober  *prober
 
 	savedClocks  map[uint32]savedClock // of the previous process
@@ -155,7 +155,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if err := n.leftovers.open(filepath.Join(cfg.Dir, leftoversFile)); err != nil {
 		return nil, err
 	}
-	n.disk = newDiskGuard(n)
+	n.disk = newDiskMonitor(n)
 
 	opts := store.Options{
 		Dir:           filepath.Join(cfg.Dir, "state"),

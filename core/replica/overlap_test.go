@@ -51,7 +51,7 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 				c.setPartitioned(leader.cfg.Node, false)
 			}
 			responded := make(chan error, 1)
-			s.Submit(tallySection("slow"), func(_ int, _ any, err error) { responded <- err })
+			s.Submit(tallyBatch("slow"), func(_ int, _ any, err error) { responded <- err })
 			for _, f := range c.followers(1) {
 				await.True(t, "a follower has stored the entry", func() bool { return f.Shard(1).LastIndex() > before })
 			}
@@ -72,7 +72,7 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 	}
 }
 
-// No follower's response is needed for a commit, so none could be held back.
+// No follower's response is needed for a commit, so none could be delayed.
 func TestSoleVoterCommitsOnlyAfterWrite(t *testing.T) {
 	t.Parallel()
 	disks := &slowDisks{release: make(chan struct{})}
@@ -82,7 +82,7 @@ func TestSoleVoterCommitsOnlyAfterWrite(t *testing.T) {
 	c.addPeer(Peer{ID: "learner", Address: learner.cfg.Address})
 	disks.node.Store(&m.cfg.Node)
 	responded := make(chan error, 1)
-	m.Shard(1).Submit(tallySection("slow"), func(_ int, _ any, err error) { responded <- err })
+	m.Shard(1).Submit(tallyBatch("slow"), func(_ int, _ any, err error) { responded <- err })
 	select {
 	case err := <-responded:
 		t.Fatalf("answered before the entry is on disk: %v", err)

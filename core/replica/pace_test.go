@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// paceLoad runs a pacer in virtual time, with commits of 1 ms. next returns when the next section arrives, after one
+// paceLoad runs a pacer in virtual time, with commits of 1 ms. next returns when the next batch arrives, after one
 // that arrived at a time. If waiting is not 0, so many senders wait for their responses. It returns the share of the
 // entries that were paced.
 func paceLoad(waiting int, next func(time.Duration) time.Duration) float64 {
@@ -23,11 +23,11 @@ func paceLoad(waiting int, next func(time.Duration) time.Duration) float64 {
 			at = max(at, last+paceEvery)
 			paced++
 		}
-		sections, newest := 0, arrival
-		for ; arrival <= at && (waiting == 0 || sections < waiting); sections++ {
+		batches, newest := 0, arrival
+		for ; arrival <= at && (waiting == 0 || batches < waiting); batches++ {
 			newest, arrival = arrival, next(arrival)
 		}
-		p.proposed(sections, at-newest)
+		p.proposed(batches, at-newest)
 		last = at
 		if waiting > 0 {
 			arrival = next(last + commit)
@@ -40,7 +40,7 @@ func TestEntriesArePacedOnlyWhereWaitingFillsThem(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		waiting     int
-		gap         time.Duration // between two sections, on average
+		gap         time.Duration // between two batches, on average
 		least, most float64
 	}{
 		{"one sender that waits for each answer", 1, 100 * time.Microsecond, 0, 0.001},

@@ -25,10 +25,10 @@ var (
 	plantedForgottenVotes = os.Getenv("BARRAGE_PLANT") == "forget-votes"
 )
 
-// early holds the channel that waits for an entry's effects, by the address of the first byte of its payload.
+// early keeps the channel that waits for an entry's effects, by the address of the first byte of its payload.
 var early sync.Map // *byte → chan any
 
-// stashes hold the entries that a leader has stored but not applied.
+// stashes keep the entries that a leader has stored but not applied.
 var stashes sync.Map // *Shard → *stash
 
 // stash is used only by the goroutine that writes a shard's log.

@@ -52,7 +52,7 @@ func (s *Shard) reportProblem(now time.Time) {
 		s.lag.lostLeader()
 	}
 
-	for reason, holds := range map[string]bool{
+	for reason, present := range map[string]bool{
 		"stopped":   errors.Is(problem, ErrStopped),
 		"no_leader": errors.Is(problem, ErrNoLeader),
 		"slow_disk": s.slowDisk(now),
@@ -62,7 +62,7 @@ func (s *Shard) reportProblem(now time.Time) {
 		"disk_full": s.NearlyFull(),
 	} {
 		value := 0.0
-		if holds {
+		if present {
 			value = 1
 		}
 		s.metrics.problem.WithLabelValues(reason).Set(value)

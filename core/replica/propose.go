@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A proposer packs sections into log entries (group commit). It proposes an entry when one of these is true:
+// A proposer packs batches into log entries (group commit). It proposes an entry when one of these is true:
 //
 //   - entryBytes are queued.
 //   - The shard was idle, and no entry is in flight.
@@ -22,7 +22,7 @@ import (
 //
 // While the pacer is on, a small entry also waits until paceEvery has passed since the previous one.
 //
-// Sections from SubmitDelayed do not count until their wait has ended.
+// Batches from SubmitDelayed do not count until their wait has ended.
 //
 // Its two goroutines run from start until wait returns.
 type proposer struct {
@@ -31,13 +31,13 @@ type proposer struct {
 
 	mu             sync.Mutex // guards the fields below
 	wake           sync.Cond  // queue, inFlight or closed changed
-	queue          []section
+	queue          []commandBatch
 	bytes          int // size of queue
 	inFlight       int // entries that were proposed and have no outcome yet
 	leading        bool
 	closed         bool
 	lastProposed   time.Time // when an entry was last proposed
-	lastArrival    time.Time // when a section was last queued
+	lastArrival    time.Time // when a batch was last queued
 	pacer          pacer
 	delayed        waiting
 	busy           bool          // whether the last entry had busyBytes or more
@@ -54,17 +54,17 @@ type proposer struct {
 	done   sync.WaitGroup
 }
 
-type section struct {
+type commandBatch struct {
 	bytes  []byte
 	done   Done
-	traced *Traced       // nil: the section has no traced messages
+	traced *Traced       // nil: the batch has no traced messages
 	wait   time.Duration // see SubmitDelayed
 }
 
 type proposal struct {
-	future   raft.ApplyFuture
-	sections []section
-	began    time.Time
+	future  raft.ApplyFuture
+	batches []commandBatch
+	began   time.Time
 }
 
 func newProposer(s *Shard) *proposer {
@@ -86,14 +86,14 @@ func (p *proposer) start() {
 	p.done.Go(p.finish)
 }
 
-// Done receives the outcome of a section: the effects of its entry, as the shard's machine has returned them, and the
-// section's position i in the entry.
+// Done receives the outcome of a batch: the effects of its entry, as the shard's machine has returned them, and the
+// batch's position i in the entry.
 type Done func(i int, effects any, err error)
 
-// Submit puts a section into the leader's next log entry. It does not block. The caller must not change the section
+// Submit puts a batch into the leader's next log entry. It does not block. The caller must not change the batch
 // until done is called.
 //
-// done is called exactly once. After the entry was applied on this node, it gets the section's position in the entry
+// done is called exactly once. After the entry was applied on this node, it gets the batch's position in the entry
 // and the entry's effects. These calls are in the order of Submit, from one goroutine per shard. Otherwise done gets
 // an error. ErrUnknown means that the entry may or may not be committed. Every other error means that nothing was
 // proposed; then done may be called before Submit returns, so the caller must not hold a lock that done needs. done
@@ -123,8 +123,8 @@ func reason(err error) string {
 	return "closed"
 }
 
-func (p *proposer) submit(sec section) error {
-	if len(sec.bytes) > MaxSection {
+func (p *proposer) submit(batch commandBatch) error {
+	if len(batch.bytes) > MaxCommandBatch {
 		return ErrTooLarge
 	}
 	if p.shard.node.disk.stopped.Load() {
@@ -138,25 +138,25 @@ func (p *proposer) submit(sec section) error {
 		return ErrClosed
 	case !p.leading:
 		return ErrNotLeader
-	case p.bytes+len(sec.bytes) > maxPending:
+	case p.bytes+len(batch.bytes) > maxPending:
 		return ErrOverloaded
 	}
 
-	p.enqueue(sec)
+	p.enqueue(batch)
 	return nil
 }
 
-// enqueue adds a section to the queue. mu is held.
-func (p *proposer) enqueue(sec section) {
-	if sec.wait > 0 {
-		p.delay(sec.wait)
+// enqueue adds a batch to the queue. mu is held.
+func (p *proposer) enqueue(batch commandBatch) {
+	if batch.wait > 0 {
+		p.delay(batch.wait)
 	} else if p.inFlight > 0 {
 		p.pacer.overlap()
 	}
 
-	p.queue = append(p.queue, sec)
+	p.queue = append(p.queue, batch)
 	p.lastArrival = time.Now()
-	p.grow(len(sec.bytes))
+	p.grow(len(batch.bytes))
 	p.wakeIfReady()
 }
 
@@ -165,7 +165,7 @@ func (p *proposer) grow(n int) {
 	p.shard.metrics.pending.Set(float64(p.bytes))
 }
 
-// due returns how long to wait before the next entry is proposed; 0: propose it now. Call it only while sections are
+// due returns how long to wait before the next entry is proposed; 0: propose it now. Call it only while batches are
 // queued and inFlight is below its limit.
 func (p *proposer) due() time.Duration {
 	switch {
@@ -236,7 +236,7 @@ func (p *proposer) ready() bool {
 	return p.urgent() && p.inFlight < maxInFlight && p.due() == 0
 }
 
-// quiet reports whether no section needs an entry, and no entry is in flight.
+// quiet reports whether no batch needs an entry, and no entry is in flight.
 func (p *proposer) quiet() bool {
 	return p.inFlight == 0 && !p.urgent() && p.leading && !p.closed
 }
@@ -272,7 +272,7 @@ func (p *proposer) wakeAt(t time.Time) {
 }
 
 // lead opens the queue. first, which may be empty, is proposed before everything else.
-func (p *proposer) lead(first []section) {
+func (p *proposer) lead(first []commandBatch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -287,7 +287,7 @@ func (p *proposer) lead(first []section) {
 	p.wake.Broadcast()
 }
 
-// follow closes the queue. Sections that were not proposed yet fail with why.
+// follow closes the queue. Batches that were not proposed yet fail with why.
 func (p *proposer) follow(why error) {
 	p.mu.Lock()
 	p.leading = false
@@ -297,8 +297,8 @@ func (p *proposer) follow(why error) {
 	p.grow(-p.bytes)
 	p.mu.Unlock()
 
-	for _, sec := range queue {
-		p.shard.refuse(why, sec.done)
+	for _, batch := range queue {
+		p.shard.refuse(why, batch.done)
 	}
 }
 
@@ -314,9 +314,9 @@ func (p *proposer) stop(why error) {
 
 func (p *proposer) wait() { p.done.Wait() }
 
-// next waits until an entry is due, and returns its sections. If it returns no sections and true, the followers must be
+// next waits until an entry is due, and returns its batches. If it returns no batches and true, the followers must be
 // notified of the last commit instead. It returns false when the proposer is closed.
-func (p *proposer) next() ([]section, bool) {
+func (p *proposer) next() ([]commandBatch, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -338,13 +338,13 @@ func (p *proposer) next() ([]section, bool) {
 		p.timerAt = time.Time{}
 	}
 
-	// Take sections until the entry is full. The last one may exceed entryBytes.
+	// Take batches until the entry is full. The last one may exceed entryBytes.
 	count, size := 0, 0
 	for count < len(p.queue) && size < entryBytes {
 		size += len(p.queue[count].bytes)
 		count++
 	}
-	batch := p.queue[:count:count]
+	batches := p.queue[:count:count]
 	p.queue = p.queue[count:]
 	p.delayed.end()
 	p.grow(-size)
@@ -355,47 +355,47 @@ func (p *proposer) next() ([]section, bool) {
 	p.busy = size >= busyBytes
 	p.large = size >= paceBytes
 	p.pacer.proposed(count, p.lastProposed.Sub(p.lastArrival))
-	return batch, true
+	return batches, true
 }
 
 // propose is the goroutine that proposes entries.
 func (p *proposer) propose() {
 	defer close(p.flight)
 	s := p.shard
-	var sections []byte
+	var body []byte
 	for {
-		batch, ok := p.next()
+		batches, ok := p.next()
 		if !ok {
 			return
 		}
-		if len(batch) == 0 {
+		if len(batches) == 0 {
 			s.notifyCommit()
 			continue
 		}
 
-		// An entry has two times: the leader's time of day (Day), which people see, and the shard's own time (now), which the
+		// An entry has two times: the leader's wall-clock time, which people see, and the shard's own time (now), which the
 		// machine runs on.
-		sections = sections[:0]
-		if s.codec.Day != nil && s.Allows(rpc.LevelDay) {
-			sections = s.codec.Day(sections, s.clock.clock.Day().UnixMilli())
+		body = body[:0]
+		if s.codec.AppendWallTime != nil && s.Allows(rpc.LevelDay) {
+			body = s.codec.AppendWallTime(body, s.clock.clock.Wall().UnixMilli())
 		}
-		for _, sec := range batch {
-			sections = append(sections, sec.bytes...)
+		for _, batch := range batches {
+			body = append(body, batch.bytes...)
 		}
-		payload := s.codec.Frame(make([]byte, 0, len(sections)+64), s.clock.now(), sections)
+		payload := s.codec.Frame(make([]byte, 0, len(body)+64), s.clock.now(), body)
 
 		s.metrics.entries.Inc()
-		s.metrics.sections.Add(float64(len(batch)))
+		s.metrics.batches.Add(float64(len(batches)))
 		s.metrics.bytes.Add(float64(len(payload)))
 
 		began := time.Now()
 		future := s.raft.Apply(payload, 0)
 		plantEarlyAck(&future, payload) // does nothing in a normal build: see planted.go
-		p.flight <- proposal{future: future, sections: batch, began: began}
+		p.flight <- proposal{future: future, batches: batches, began: began}
 	}
 }
 
-// finish is the goroutine that calls done for the sections of finished entries.
+// finish is the goroutine that calls done for the batches of finished entries.
 func (p *proposer) finish() {
 	s := p.shard
 	for entry := range p.flight {
@@ -434,11 +434,11 @@ func (p *proposer) finish() {
 		if err == nil {
 			effects = entry.future.Response()
 		}
-		for i, sec := range entry.sections {
+		for i, batch := range entry.batches {
 			if err != nil {
 				s.metrics.refused.WithLabelValues(reason(err)).Inc()
 			}
-			sec.done(i, effects, err)
+			batch.done(i, effects, err)
 		}
 	}
 }

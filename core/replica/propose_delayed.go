@@ -2,33 +2,33 @@ package replica
 
 import "time"
 
-// SubmitDelayed is Submit for a section that is in no hurry, such as the renewal of a lease. It causes no entry of its
-// own: it goes into the next entry that has other sections, and after wait at the latest. All deadlines are aligned
-// to multiples of wait, so any number of such sections causes at most one entry in that time.
+// SubmitDelayed is Submit for a batch that is in no hurry, such as the renewal of a lease. It causes no entry of its
+// own: it goes into the next entry that has other batches, and after wait at the latest. All deadlines are aligned
+// to multiples of wait, so any number of such batches causes at most one entry in that time.
 func (s *Shard) SubmitDelayed(wait time.Duration, bytes []byte, done Done) {
-	if err := s.proposer.submit(section{bytes: bytes, done: done, wait: wait}); err != nil {
+	if err := s.proposer.submit(commandBatch{bytes: bytes, done: done, wait: wait}); err != nil {
 		s.refuse(err, done)
 	}
 }
 
-// waiting counts the queued sections from SubmitDelayed whose wait has not ended. proposer.mu guards it.
+// waiting counts the queued batches from SubmitDelayed whose wait has not ended. proposer.mu guards it.
 type waiting struct {
-	sections int
-	until    time.Time // the earliest end of a wait
-	timer    *time.Timer
+	batches int
+	until   time.Time // the earliest end of a wait
+	timer   *time.Timer
 }
 
-// urgent reports whether a queued section needs an entry.
-func (p *proposer) urgent() bool { return len(p.queue) > p.delayed.sections }
+// urgent reports whether a queued batch needs an entry.
+func (p *proposer) urgent() bool { return len(p.queue) > p.delayed.batches }
 
-// delay notes that a section may wait. mu is held.
+// delay notes that a batch may wait. mu is held.
 func (p *proposer) delay(wait time.Duration) {
 	now := time.Now()
 	until := now.Add(wait - now.Sub(p.createdAt)%wait)
 
 	w := &p.delayed
-	w.sections++
-	if w.sections > 1 && !until.Before(w.until) {
+	w.batches++
+	if w.batches > 1 && !until.Before(w.until) {
 		// The timer already fires early enough.
 		return
 	}
@@ -38,7 +38,7 @@ func (p *proposer) delay(wait time.Duration) {
 	w.timer = time.AfterFunc(until.Sub(now), func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		w.sections = 0
+		w.batches = 0
 		p.wakeIfReady()
 	})
 }
@@ -46,7 +46,7 @@ func (p *proposer) delay(wait time.Duration) {
 // end ends all waits.
 func (w *waiting) end() {
 	w.stop()
-	w.sections = 0
+	w.batches = 0
 }
 
 func (w *waiting) stop() {

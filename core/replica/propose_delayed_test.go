@@ -8,25 +8,25 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-func TestSectionsWaitOnlyForTheirTimeOrAnotherSection(t *testing.T) {
+func TestBatchesWaitOnlyForTheirTimeOrAnotherBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProposer(&Shard{node: &Node{}, metrics: &shardMetrics{pending: prometheus.NewGauge(prometheus.GaugeOpts{Name: "pending"})}})
 		p.leading = true
 		submit := func(wait time.Duration) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			p.enqueue(section{bytes: []byte{1}, wait: wait})
+			p.enqueue(commandBatch{bytes: []byte{1}, wait: wait})
 		}
-		entry := func(sections int, at time.Duration) {
+		entry := func(batches int, at time.Duration) {
 			t.Helper()
 			p.mu.Lock()
 			quiet := p.quiet()
 			p.mu.Unlock()
 			if quiet != (at > time.Since(p.createdAt)) {
-				t.Error("waiting sections must not keep the followers from hearing of a commit")
+				t.Error("waiting batches must not keep the followers from hearing of a commit")
 			}
-			if take, _ := p.next(); len(take) != sections || time.Since(p.createdAt) != at {
-				t.Errorf("an entry with %d sections after %v, want %d after %v", len(take), time.Since(p.createdAt), sections, at)
+			if take, _ := p.next(); len(take) != batches || time.Since(p.createdAt) != at {
+				t.Errorf("an entry with %d batches after %v, want %d after %v", len(take), time.Since(p.createdAt), batches, at)
 			}
 			p.inFlight--
 		}

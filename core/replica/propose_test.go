@@ -80,7 +80,7 @@ func TestContentionExpiresWhenIdle(t *testing.T) {
 	}
 }
 
-// Sections that wait for the entry in flight must be proposed soon after it is answered, even if no more sections
+// Batches that wait for the entry in flight must be proposed soon after it is answered, even if no more batches
 // arrive. They must not wait for the later time at which they would have overtaken it.
 func TestResponseBringsNextEntryForward(t *testing.T) {
 	synctest.Test(t, testResponseBringsForward)
@@ -93,7 +93,7 @@ func testResponseBringsForward(t *testing.T) {
 	defer p.timer.Stop()
 	p.recordCommit(2 * time.Millisecond)
 	p.leading, p.busy, p.inFlight, p.lastProposed = true, true, 1, time.Now()
-	p.queue, p.bytes = []section{{bytes: make([]byte, busyBytes)}}, busyBytes
+	p.queue, p.bytes = []commandBatch{{bytes: make([]byte, busyBytes)}}, busyBytes
 	p.wakeIfReady()
 	if after := p.timerAt.Sub(p.lastProposed); after < batchDelayFar {
 		t.Fatalf("while an entry is in flight, the next one is due after %s; want %s or more", after, batchDelayFar)

@@ -60,12 +60,12 @@ func (n *Node) reclaim(ctx context.Context) error {
 }
 
 // fitsFlush reports whether the store's memory tables can be written.
-func (d *diskGuard) fitsFlush() bool {
+func (d *diskMonitor) fitsFlush() bool {
 	return d.fits(store.All(), d.node.store.MemTableSize())
 }
 
 // fitsCompaction reports whether the disk has space to compact a range.
-func (d *diskGuard) fitsCompaction(r store.Range) bool {
+func (d *diskMonitor) fitsCompaction(r store.Range) bool {
 	if !d.refusing() && d.missingBytes(d.node.store.Size()) == 0 {
 		return true
 	}
@@ -75,7 +75,7 @@ func (d *diskGuard) fitsCompaction(r store.Range) bool {
 
 // fits reports whether a range can be rewritten without reaching the floor, at which the node stops voting. It is
 // enough that either the input files or the live data fit, because the output is no larger than either.
-func (d *diskGuard) fits(r store.Range, inputs uint64) bool {
+func (d *diskMonitor) fits(r store.Range, inputs uint64) bool {
 	free, total, err := d.statfs()
 	budget := free - min(free, d.node.cfg.Disk.floor(total))
 	return err != nil || inputs < budget || d.node.store.LiveDataFits(r, budget)

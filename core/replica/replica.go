@@ -1,6 +1,6 @@
-// Package replica replicates one machine.Machine per shard over several nodes. It packs sections into log entries,
+// Package replica replicates one machine.Machine per shard over several nodes. It packs batches into log entries,
 // has a quorum store them, and applies them. It checks everything that it reads from the disk. It does not depend on
-// what the machines do.
+// what the machines do. A batch is what one call of Submit proposes: an edge batch, or commands of a core node itself.
 //
 // A Node has a Shard for each Raft group. A Shard connects hashicorp/raft and its machine to three packages, which know
 // neither the Shard nor each other:
@@ -10,7 +10,7 @@
 //	raftnet  connections to peers, and what a leader knows of its followers
 //
 // This package has the rules that span them: proposing, applying, snapshots, splits and membership. Package election
-// decides when a replica may vote or lead.
+// decides when a replica may vote or lead. docs/internals/raft.md lists where these packages depart from plain Raft.
 package replica
 
 import (
@@ -36,8 +36,8 @@ var (
 	ErrUnknown = errors.New("outcome unknown")
 	// ErrOverloaded: nothing was proposed, because the queue is full.
 	ErrOverloaded = errors.New("the queue of this shard's log is full")
-	// ErrTooLarge: nothing was proposed, because the section is larger than MaxSection.
-	ErrTooLarge = errors.New("section too large for a log entry")
+	// ErrTooLarge: nothing was proposed, because the batch is larger than MaxCommandBatch.
+	ErrTooLarge = errors.New("batch too large for a log entry")
 	// ErrDiskFull: nothing was proposed, because the disk is nearly full.
 	ErrDiskFull = errors.New("disk nearly full")
 	// ErrBusy: a leadership transfer of this shard is already running.
@@ -69,15 +69,15 @@ type Applied func(shard uint32, index uint64, effects any)
 
 // Codec encodes what the leader itself writes into entries. The shard's machine reads it.
 type Codec struct {
-	// Frame appends an entry's payload. sections are the concatenated sections, as passed to Submit.
-	Frame func(dst []byte, timeMS int64, sections []byte) []byte
-	// Tick returns the section that moves the machine's clock; nil: the shard has none.
+	// Frame appends an entry's payload. batches are the concatenated batches, as passed to Submit.
+	Frame func(dst []byte, timeMS int64, batches []byte) []byte
+	// Tick returns the batch that moves the machine's clock; nil: the shard has none.
 	Tick func() []byte
-	// Term returns the section that a new leader proposes first; nil: the shard has none.
+	// Term returns the batch that a new leader proposes first; nil: the shard has none.
 	Term func(node string) []byte
-	// Day appends the leader's time of day to an entry, in Unix milliseconds. It is used from rpc.LevelDay on. nil:
-	// entries have no time of day.
-	Day func(dst []byte, wallMS int64) []byte
+	// AppendWallTime appends the leader's wall-clock time to an entry, in Unix milliseconds. It is used from
+	// rpc.LevelDay on. nil: entries have no wall-clock time.
+	AppendWallTime func(dst []byte, wallMS int64) []byte
 	// Time returns an entry's timeMS, or 0 if it cannot be read. nil: when a node starts, it takes the shard's time
 	// only from the state.
 	Time func(payload []byte) int64

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestSectionsAreCommittedInOrderOnEveryNode(t *testing.T) {
+func TestBatchesAreCommittedInOrderOnEveryNode(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil, 0, 1)
 	for i := range 100 {
@@ -22,8 +22,8 @@ func TestSectionsAreCommittedInOrderOnEveryNode(t *testing.T) {
 	}
 	c.equal(0)
 	c.equal(1)
-	if n := count(c.leader(1), 1); n < 101 { // including the first section of the term
-		t.Fatalf("%d sections, want 101 or more", n)
+	if n := count(c.leader(1), 1); n < 101 { // including the first batch of the term
+		t.Fatalf("%d batches, want 101 or more", n)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestDoneIsCalledInTheOrderOfSubmit(t *testing.T) {
 	var at []uint64
 	all := make(chan struct{})
 	for k := range n {
-		m.Shard(1).Submit(tallySection(fmt.Sprint(k)), func(i int, effects any, err error) {
+		m.Shard(1).Submit(tallyBatch(fmt.Sprint(k)), func(i int, effects any, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -54,11 +54,11 @@ func TestDoneIsCalledInTheOrderOfSubmit(t *testing.T) {
 	<-all
 	for k := range n {
 		if order[k] != k || at[k] != at[0]+uint64(k) {
-			t.Fatalf("answer %d is for section %d at position %d", k, order[k], at[k])
+			t.Fatalf("answer %d is for batch %d at position %d", k, order[k], at[k])
 		}
 	}
 	if calls := m.tally[1].calls.Load(); calls > n/2 {
-		t.Errorf("%d sections needed %d entries, so they were not packed", n, calls)
+		t.Errorf("%d batches needed %d entries, so they were not packed", n, calls)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestLeaderLossCompletesEachCommandOnce(t *testing.T) {
 	c.setPartitioned(old.cfg.Node, true)
 	responses := make(chan response, 200)
 	for i := range 100 {
-		old.Shard(1).Submit(tallySection(fmt.Sprint("lost", i)), func(i int, e any, err error) { responses <- response{i, e, err} })
+		old.Shard(1).Submit(tallyBatch(fmt.Sprint("lost", i)), func(i int, e any, err error) { responses <- response{i, e, err} })
 	}
 	for range 100 {
 		a := <-responses
@@ -120,7 +120,7 @@ func TestRestartReplaysOnlyWhatIsMissing(t *testing.T) {
 		t.Fatalf("after restart, before any election:\n%s\nwant\n%s", got, want)
 	}
 	c.put(1, "more")
-	// Only the new term's first section and the one that was just put may be applied.
+	// Only the new term's first batch and the one that was just put may be applied.
 	if n := m.tally[1].calls.Load(); n > 3 {
 		t.Fatalf("%d entries were applied again", n-2)
 	}
@@ -148,7 +148,7 @@ func TestRestartAppliesEntriesThatTheStoreLost(t *testing.T) {
 	m = c.must(c.restart(m, nil))
 	c.put(1, "more")
 	if n := count(m, 1); n < want+1 {
-		t.Fatalf("%d sections after replay, want %d or more", n, want+1)
+		t.Fatalf("%d batches after replay, want %d or more", n, want+1)
 	}
 }
 
@@ -230,11 +230,11 @@ func TestEntriesAreProposedWhileOthersAreInFlight(t *testing.T) {
 	s := leader.Shard(1)
 	before, applied := s.raft.LastIndex(), count(leader, 1)
 	for i := range 3 {
-		s.Submit(tallySection(fmt.Sprint(i)), func(int, any, error) {})
+		s.Submit(tallyBatch(fmt.Sprint(i)), func(int, any, error) {})
 		eventually(t, fmt.Sprint("entry ", i, " in the log"), func() bool { return s.raft.LastIndex() > before+uint64(i) })
 	}
 	if got := count(leader, 1) - applied; got > 0 {
-		t.Fatalf("%d sections were applied without a majority", got)
+		t.Fatalf("%d batches were applied without a majority", got)
 	}
 }
 

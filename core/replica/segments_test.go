@@ -34,7 +34,7 @@ func TestShardWithoutTrafficDeletesItsOldLog(t *testing.T) {
 		cfg.SegmentAge, cfg.SilentFor, cfg.SegmentBytes = time.Second, time.Millisecond, 1<<20
 		cfg.SnapshotEntries, cfg.TrailingEntries, cfg.SnapshotInterval = 4, 8, 100*time.Millisecond
 		codec := cfg.Codec(1)
-		codec.Tick = func() []byte { return tallySection("tick") }
+		codec.Tick = func() []byte { return tallyBatch("tick") }
 		cfg.Codec = func(uint32) Codec { return codec }
 	})
 	c.put(1, secret)

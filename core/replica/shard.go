@@ -59,7 +59,7 @@ type Shard struct {
 	unstored unstored
 	splits   []uint32 // the children that the current batch of entries has made
 
-	wiped  flagFile // holds the ID of the last reshard whose moved rooms are gone from the disk
+	wiped  flagFile // stores the ID of the last split whose moved rooms are gone from the disk
 	wiping job      // the background work of Wipe
 
 	clock    shardClock
@@ -190,7 +190,7 @@ func (s *Shard) closeTransport() {
 // errAbandoned: a shard could not be stopped, and its files stay open.
 var errAbandoned = errors.New("not stopped")
 
-// leave stops the proposer, and fails its queued sections with the given error. It then waits up to outcomeTimeout for the
+// leave stops the proposer, and fails its queued batches with the given error. It then waits up to outcomeTimeout for the
 // proposals in flight, because Raft does not report entries that it commits while it stops. Finally it asks Raft to stop,
 // without waiting for that. The returned channel is closed when all proposals have their outcome.
 func (s *Shard) leave(why error) (responded <-chan struct{}) {

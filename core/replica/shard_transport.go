@@ -72,7 +72,7 @@ func shorten(req *raft.AppendEntriesRequest, limit int) bool {
 		if limit < 0 && i > 0 {
 			req.Entries = req.Entries[:i]
 			req.LeaderCommitIndex = min(req.LeaderCommitIndex, l.Index-1)
-			req.Leader = nil //nolint:staticcheck // see reachesEnd
+			req.Leader = nil //nolint:staticcheck // see reachesLeadersLogEnd
 			return true
 		}
 	}

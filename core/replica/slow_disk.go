@@ -78,27 +78,27 @@ func (s *Shard) unfitToLead(now time.Time) bool {
 	return s.health(s.node.unit()/2, now).Unfit()
 }
 
-// leaveIfUseless hands the leadership over if this node has become a bad leader.
-func (s *Shard) leaveIfUseless(now time.Time) {
-	if now.Before(s.nextHandOver) {
+// stepDownIfUnhealthy transfers the leadership if this node has become a bad leader.
+func (s *Shard) stepDownIfUnhealthy(now time.Time) {
+	if now.Before(s.nextStepDown) {
 		return
 	}
 
 	group := s.group(s.Term())
 	s.checkAddress(group)
 
-	switch group.HandOver(s.health(s.node.unit(), now)) {
+	switch group.StepDown(s.health(s.node.unit(), now)) {
 	case election.ForceElection:
 		to, ok := s.fasterVoter(now)
 		if !ok {
 			return
 		}
-		s.log.Warn("the disk is slow; handing over the leadership", "shard", s.id, "to", to.ID)
+		s.log.Warn("the disk is slow; transferring the leadership", "shard", s.id, "to", to.ID)
 		// If this election fails, an ordinary one follows.
 		s.run(func(context.Context) {
 			request := &raft.TimeoutNowRequest{RPCHeader: s.header()}
 			if err := s.trans.SendTimeoutNow(to.server().ID, to.server().Address, request); err != nil {
-				s.log.Warn("could not hand over the leadership", "shard", s.id, "to", to.ID, "error", err)
+				s.log.Warn("could not transfer the leadership", "shard", s.id, "to", to.ID, "error", err)
 			}
 		})
 	case election.Transfer:
@@ -110,7 +110,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 	case election.Stay:
 		return
 	}
-	s.nextHandOver = now.Add(3 * s.node.unit())
+	s.nextStepDown = now.Add(3 * s.node.unit())
 }
 
 // checkAddress records whether the other members have accepted the address that this node advertises.
@@ -122,7 +122,7 @@ func (s *Shard) checkAddress(group election.Group) {
 func (s *Shard) fasterVoter(now time.Time) (Peer, bool) {
 	lastIndex := s.raft.LastIndex()
 	if first, ok := s.logs.LastOverlap(); ok {
-		// The followers' responses to later entries are held back until this leader's own write has ended. So do not
+		// The followers' responses to later entries are delayed until this leader's own write has ended. So do not
 		// require that they have confirmed those entries.
 		lastIndex = min(lastIndex, first)
 	}

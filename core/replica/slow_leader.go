@@ -27,9 +27,10 @@ func (s *Shard) replaceSlowLeader(now time.Time) {
 	s.startElection()
 }
 
-// blocksTakeOver reports whether a candidate cannot replace a slow leader, because this voter has more entries. A lossy
-// leader often leaves its followers with different logs. This voter should then stand at once, not after a timeout.
-func (s *Shard) blocksTakeOver(req *raft.RequestVoteRequest) bool {
+// shouldCampaignInstead reports whether a candidate cannot replace a slow leader, because this voter has more entries.
+// A lossy leader often leaves its followers with different logs. This voter should then stand at once, not after a
+// timeout.
+func (s *Shard) shouldCampaignInstead(req *raft.RequestVoteRequest) bool {
 	if !req.LeadershipTransfer || req.Term <= s.Term() || req.LastLogIndex >= s.raft.LastIndex() {
 		return false
 	}
@@ -53,9 +54,9 @@ func (s *Shard) startElection() {
 	})
 }
 
-// awaitsFasterCandidate reports whether a candidate should get no pre-vote yet, because it is slow. A replaced leader has
-// the longest log, and would often win again. The wait is short, because a slow leader is better than none.
-func (s *Shard) awaitsFasterCandidate(candidate string, now time.Time) bool {
+// shouldWaitForFasterCandidate reports whether a candidate should get no pre-vote yet, because it is slow. A replaced
+// leader has the longest log, and would often win again. The wait is short, because a slow leader is better than none.
+func (s *Shard) shouldWaitForFasterCandidate(candidate string, now time.Time) bool {
 	_, replaceable := s.node.prober.replacement(s, candidate)
 	return replaceable && now.Sub(s.raft.LastContact()) < takeOverBeats*s.node.cfg.Heartbeat
 }

@@ -114,7 +114,7 @@ func TestSlowNodeWaitsForPreVotes(t *testing.T) {
 		}
 	}
 
-	if c.nodes["c"].Shard(1).awaitsFasterCandidate("a", time.Now().Add(takeOverBeats*endlessHeartbeat)) {
+	if c.nodes["c"].Shard(1).shouldWaitForFasterCandidate("a", time.Now().Add(takeOverBeats*endlessHeartbeat)) {
 		t.Error("the wait does not end, although no other candidate has won")
 	}
 }

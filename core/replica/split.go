@@ -19,19 +19,19 @@ import (
 // One durable write then switches both shards to them, and stores the child's members. After a crash before that write, the
 // entry is applied again. After a later crash, the child is opened: see child.go.
 
-// lastReshard returns the id of the last reshard that the machine has carried out, or 0. view is held.
-func (s *Shard) lastReshard() uint64 {
+// lastSplit returns the id of the last split that the machine has carried out, or 0. view is held.
+func (s *Shard) lastSplit() uint64 {
 	if m, ok := s.machine.(machine.Splitting); ok {
-		return m.LastReshard()
+		return m.LastSplit()
 	}
 	return 0
 }
 
 // splitIfDecided carries out the split of the entry that was just applied, if it has one, and advances position to
-// the new generation. previousReshard is the result of lastReshard before the entry. view is held to write.
-func (s *Shard) splitIfDecided(previousReshard uint64, position *store.Position) error {
+// the new generation. previousSplit is the result of lastSplit before the entry. view is held to write.
+func (s *Shard) splitIfDecided(previousSplit uint64, position *store.Position) error {
 	m, ok := s.machine.(machine.Splitting)
-	if !ok || m.LastReshard() == previousReshard || !m.Decision().GetCut().GetSplit() {
+	if !ok || m.LastSplit() == previousSplit || !m.Decision().GetCut().GetSplit() {
 		return nil
 	}
 
@@ -102,18 +102,18 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 
 // divide completes the states of both shards in unstored.copy. It continues the early copy that PrepareSplit has begun in
 // the background, if there is one.
-func (s *Shard) divide(m machine.Splitting, reshard *rpc.Cut) error {
+func (s *Shard) divide(m machine.Splitting, split *rpc.Cut) error {
 	u := &s.unstored
 	if u.err != nil {
 		return u.err
 	}
 
 	// Start again if there is no usable early copy.
-	if !u.copy.isOf(reshard) || u.copy.batch.Err() != nil {
+	if !u.copy.isOf(split) || u.copy.batch.Err() != nil {
 		if err := s.dropCopy(); err != nil {
 			return err
 		}
-		if err := s.beginCopy(m, reshard); err != nil {
+		if err := s.beginCopy(m, split); err != nil {
 			return err
 		}
 	}

@@ -35,8 +35,8 @@ const (
 type splitCopy struct {
 	shard         *Shard
 	machine       machine.Splitting
-	reshard       *rpc.Cut
-	batch         *store.Batch  // after an error in it, the copy is useless
+	split         *rpc.Cut
+	batch         *store.Batch  // after an error in it, the copy is unusable
 	parent, child machine.Batch // add to batch
 	writesChild   bool          // whether the child is written: this node has never had it
 
@@ -48,19 +48,19 @@ type splitCopy struct {
 	requestedAt time.Time // when PrepareSplit was last called
 }
 
-// PrepareSplit copies the state in the background, so that the entry with the reshard has little left to do. It returns at
+// PrepareSplit copies the state in the background, so that the entry with the split has little left to do. It returns at
 // once, and must be repeated until that entry is applied. An empty result means that the copy is ready.
-func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
+func (s *Shard) PrepareSplit(split *rpc.Cut) (*rpc.StepResult, error) {
 	s.view.RLock()
 	defer s.view.RUnlock()
 
 	m, ok := s.machine.(machine.Splitting)
-	childID := reshard.GetTo()
+	childID := split.GetTo()
 	validChild := childID != s.id && childID != 0 && childID < maxShard
 	switch {
-	case !ok || reshard.GetFrom() != s.id || !validChild:
-		return nil, fmt.Errorf("shard %d cannot be split from shard %d", reshard.GetTo(), s.id)
-	case m.Decision().GetCut().GetId() >= reshard.GetId(): // the reshard is already decided, so there is nothing to prepare
+	case !ok || split.GetFrom() != s.id || !validChild:
+		return nil, fmt.Errorf("shard %d cannot be split from shard %d", split.GetTo(), s.id)
+	case m.Decision().GetCut().GetId() >= split.GetId(): // the split is already decided, so there is nothing to prepare
 		return &rpc.StepResult{}, nil
 	}
 
@@ -79,7 +79,7 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 		return nil, err
 	}
 
-	if !u.copy.isOf(reshard) {
+	if !u.copy.isOf(split) {
 		if err := s.dropCopy(); err != nil {
 			return nil, err
 		}
@@ -90,7 +90,7 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 			return &rpc.StepResult{Waiting: why, Blocked: true}, nil
 		}
 
-		if err := s.beginCopy(m, reshard); err != nil {
+		if err := s.beginCopy(m, split); err != nil {
 			return nil, err
 		}
 		earlyCopy := u.copy
@@ -109,19 +109,19 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 	return &rpc.StepResult{Waiting: fmt.Sprintf("copying, %d %%", percent)}, err
 }
 
-// isOf reports whether c is a copy for the given reshard, ignoring the reshard's Split flag. c may be nil.
-func (c *splitCopy) isOf(reshard *rpc.Cut) bool {
+// isOf reports whether c is a copy for the given split, ignoring the flag rpc.Cut.Split. c may be nil.
+func (c *splitCopy) isOf(split *rpc.Cut) bool {
 	if c == nil {
 		return false
 	}
-	same := proto.CloneOf(reshard)
-	same.Split = c.reshard.GetSplit()
-	return proto.Equal(c.reshard, same)
+	same := proto.CloneOf(split)
+	same.Split = c.split.GetSplit()
+	return proto.Equal(c.split, same)
 }
 
 // beginCopy sets unstored.copy. view and unstored.mu are held.
-func (s *Shard) beginCopy(m machine.Splitting, reshard *rpc.Cut) error {
-	writesChild, err := s.node.expectChild(reshard.GetTo())
+func (s *Shard) beginCopy(m machine.Splitting, split *rpc.Cut) error {
+	writesChild, err := s.node.expectChild(split.GetTo())
 	if err != nil {
 		return err
 	}
@@ -130,12 +130,12 @@ func (s *Shard) beginCopy(m machine.Splitting, reshard *rpc.Cut) error {
 	c := &splitCopy{
 		shard:       s,
 		machine:     m,
-		reshard:     reshard,
+		split:       split,
 		writesChild: writesChild,
 		batch:       s.node.store.NewBatch(),
 		source:      s.space(generation),
 		parentSpace: s.space(generation + 1),
-		childSpace:  store.Space{Shard: reshard.GetTo(), Generation: childGeneration},
+		childSpace:  store.Space{Shard: split.GetTo(), Generation: childGeneration},
 	}
 	c.parent = c.batch.Writer(c.parentSpace)
 	c.child = c.batch.Writer(c.childSpace)
@@ -153,7 +153,7 @@ func (s *Shard) dropCopy() error {
 	s.unstored.copy = nil
 	err := s.node.store.DeleteRange(c.parentSpace.Range())
 	if c.writesChild {
-		err = errors.Join(err, s.node.abandonChild(c.reshard.GetTo()))
+		err = errors.Join(err, s.node.abandonChild(c.split.GetTo()))
 	}
 	return err
 }
@@ -194,7 +194,7 @@ func (s *Shard) copyEarly(ctx context.Context, c *splitCopy) {
 func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, err error) {
 	u := &s.unstored
 	s.view.RLock()
-	decided := c.machine.Decision().GetCut().GetId() >= c.reshard.GetId()
+	decided := c.machine.Decision().GetCut().GetId() >= c.split.GetId()
 	s.view.RUnlock()
 
 	u.mu.Lock()
@@ -239,7 +239,7 @@ func (c *splitCopy) step() error {
 }
 
 func (c *splitCopy) set(key, value []byte) {
-	parent, child, err := c.machine.Divide(c.reshard, key, value)
+	parent, child, err := c.machine.Divide(c.split, key, value)
 	c.batch.SetErr(err)
 	if parent != nil {
 		c.parent.Set(key, parent)

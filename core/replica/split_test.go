@@ -37,17 +37,17 @@ func commands(edge, generation uint64, all ...*rpc.Command) []byte {
 		b, _ := proto.Marshal(cmd)
 		encoded = append(encoded, b)
 	}
-	return room.AppendSection(nil, edge, generation, 1, rpc.PackCommands(encoded...))
+	return room.AppendEdgeBatch(nil, edge, generation, 1, rpc.PackCommands(encoded...))
 }
 
-func commit(s *Shard, section []byte) (room.SectionResult, error) {
+func commit(s *Shard, batch []byte) (room.EdgeBatchResult, error) {
 	got := make(chan response, 1)
-	s.Submit(section, func(i int, effects any, err error) { got <- response{i, effects, err} })
+	s.Submit(batch, func(i int, effects any, err error) { got <- response{i, effects, err} })
 	a := <-got
 	if a.err != nil {
-		return room.SectionResult{}, a.err
+		return room.EdgeBatchResult{}, a.err
 	}
-	return a.effects.(*room.Effects).Sections[a.i], nil
+	return a.effects.(*room.Effects).EdgeBatches[a.i], nil
 }
 
 // splitOff moves the rooms whose names begin with "away" from shard 1 to shard 2.
@@ -55,7 +55,7 @@ var splitOff = &rpc.Cut{Id: 1, From: 1, To: 2, Split: true, Rules: []*rpc.CutRul
 
 var generations atomic.Uint64
 
-// publishes returns a section that publishes a text once to each room.
+// publishes returns a batch that publishes a text once to each room.
 func publishes(edge uint64, text string, rooms ...string) []byte {
 	all := []*rpc.Command{{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: 60_000, Cut: splitOff.Id}}}}
 	key := fmt.Sprintf("%x", sha256.Sum256([]byte(text)))[:16]
@@ -79,11 +79,11 @@ func (c *cluster) leaderOf(shard uint32) *Shard {
 	return c.leader(shard).Shard(shard)
 }
 
-// commit may repeat a section after an election. The machine recognises repeated messages and splits.
-func (c *cluster) commit(shard uint32, section func() []byte) (res room.SectionResult) {
+// commit may repeat a batch after an election. The machine recognises repeated messages and splits.
+func (c *cluster) commit(shard uint32, batch func() []byte) (res room.EdgeBatchResult) {
 	c.t.Helper()
 	c.onLeader(shard, "a commit", func(leader *member) (err error) {
-		res, err = commit(leader.Shard(shard), section())
+		res, err = commit(leader.Shard(shard), batch())
 		return err
 	})
 	return res
@@ -110,18 +110,18 @@ func filled(c *cluster) *cluster {
 	return c
 }
 
-func splitSection(s *Shard) []byte {
+func splitBatch(s *Shard) []byte {
 	cmd := &rpc.CutShard{Cut: splitOff}
 	cmd.FirstIndex, cmd.Members = s.PlanChild()
 	return commands(0, 0, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: cmd}})
 }
 
-func (c *cluster) split() { c.commit(1, func() []byte { return splitSection(c.leaderOf(1)) }) }
+func (c *cluster) split() { c.commit(1, func() []byte { return splitBatch(c.leaderOf(1)) }) }
 
-func (c *cluster) prepare(m *member, reshard *rpc.Cut) {
+func (c *cluster) prepare(m *member, split *rpc.Cut) {
 	c.t.Helper()
 	eventually(c.t, "the early copy", func() bool {
-		res, err := m.Shard(1).PrepareSplit(reshard)
+		res, err := m.Shard(1).PrepareSplit(split)
 		if err != nil || res.Blocked {
 			c.t.Fatal(res, err)
 		}
@@ -196,7 +196,7 @@ func TestSplitIsSameWithAndWithoutEarlyCopy(t *testing.T) {
 		t.Errorf("the child's time is %d (sure: %t), after %d (%t)", after, sureAfter, before, sure)
 	}
 	if empty, err := c.nodes["b"].store.Empty(store.ShardRange(3)); !empty || err != nil {
-		t.Errorf("the copy for another cut is left: %v", err)
+		t.Errorf("the copy for another split is left: %v", err)
 	}
 }
 
@@ -244,7 +244,7 @@ func TestCrashAtAnyStepOfSplit(t *testing.T) {
 				}
 				victim.Store(&m.cfg.Node)
 				for killed := false; !killed; { // the leader may change
-					_, err := commit(c.leaderOf(1), splitSection(c.leaderOf(1)))
+					_, err := commit(c.leaderOf(1), splitBatch(c.leaderOf(1)))
 					killed = err == nil || m.fatalErr() != nil
 				}
 				if err := <-m.fatal; !errors.Is(err, errKilled) {

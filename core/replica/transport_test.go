@@ -132,7 +132,7 @@ func TestNodeRefusesConnectionsForOtherID(t *testing.T) {
 	}
 	c.must(c.openAt("newcomer", t.TempDir(), ln, nil))
 	got := make(chan error, 2)
-	leader.Shard(1).Submit(tallySection("lost"), func(_ int, _ any, err error) { got <- err })
+	leader.Shard(1).Submit(tallyBatch("lost"), func(_ int, _ any, err error) { got <- err })
 	if err := <-got; err == nil {
 		t.Error("an entry counts as committed, although only one of three nodes has it")
 	}
@@ -145,11 +145,11 @@ func TestNodeStopsWhileHeartbeatRaisesItsTerm(t *testing.T) {
 	t.Parallel()
 	c, a := one(t, steadyLeader)
 	const term = 1000
-	held, release, stopped := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	blocked, release, stopped := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	b := c.must(c.open("b", "", func(cfg *Config) {
 		cfg.hooks.term = func(n uint64) {
 			if n == term {
-				close(held)
+				close(blocked)
 				<-release
 			}
 		}
@@ -165,7 +165,7 @@ func TestNodeStopsWhileHeartbeatRaisesItsTerm(t *testing.T) {
 	sending.Go(func() {
 		_ = a.Shard(1).trans.NetworkTransport.AppendEntries("b", address, beat, &raft.AppendEntriesResponse{})
 	}) // b stops without a response
-	<-held
+	<-blocked
 	go func() { c.stop("b"); close(stopped) }()
 	select {
 	case <-stopped:

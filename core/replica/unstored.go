@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica/store"
 )
 
-// unstored holds the writes of entries that are applied but not in the store yet. They go there in one batch with the
+// unstored buffers the writes of entries that are applied but not in the store yet. They go there in one batch with the
 // position: when there are enough of them, before anybody reads the store, and before it is made durable. A crash
 // loses them, as it loses the store's memory table, and Raft applies the entries again.
 //

@@ -21,8 +21,8 @@ func TestStoreIsBroughtUpToDateWhenItIsNeeded(t *testing.T) {
 		"a reader":          func() error { _, closer := s.Reader(); return closer.Close() },
 		"a snapshot":        func() error { return s.Snapshot(t.Context()) },
 		"many writes": func() error {
-			for range unstoredBytes/(MaxSection/2) + 1 {
-				c.put(1, strings.Repeat("x", MaxSection/2))
+			for range unstoredBytes/(MaxCommandBatch/2) + 1 {
+				c.put(1, strings.Repeat("x", MaxCommandBatch/2))
 			}
 			return nil
 		},

@@ -28,7 +28,7 @@ func (c *coldTally) ApplyDeferred(index uint64, payload []byte, b machine.Batch)
 		return nil, err
 	}
 	if c.count > 0 && (!ok || binary.BigEndian.Uint64(v) != c.count) {
-		return nil, fmt.Errorf("the store lacks some of %d sections", c.count)
+		return nil, fmt.Errorf("the store lacks some of %d batches", c.count)
 	}
 	return c.Apply(index, payload, b)
 }

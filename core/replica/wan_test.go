@@ -40,7 +40,7 @@ func BenchmarkFar(b *testing.B) {
 		defer next.Stop()
 		for i := range n {
 			began := time.Now()
-			s.Submit(tallySection(fmt.Sprint(i)), func(_ int, _ any, err error) {
+			s.Submit(tallyBatch(fmt.Sprint(i)), func(_ int, _ any, err error) {
 				if err != nil {
 					b.Error(err)
 				}

@@ -15,7 +15,7 @@ import (
 // its tables. Wipe and Scrub force both steps, for placements whose rooms must not be stored anywhere else.
 
 const (
-	// wipedFile has the id of the last reshard whose moved rooms have been removed from all files.
+	// wipedFile has the id of the last split whose moved rooms have been removed from all files.
 	wipedFile = "forgotten"
 	// leftoversFile exists while the store's tables may have KVs of shards that this node does not have.
 	leftoversFile = "LEFTOVERS"
@@ -25,20 +25,20 @@ const (
 	jobPoll = 50 * time.Millisecond
 )
 
-// Wipe removes from the disk the data of the rooms that reshards have moved away. It returns nil when no file has
+// Wipe removes from the disk the data of the rooms that splits have moved away. It returns nil when no file has
 // any of it. Until then it works in the background, and returns an error that says what it is doing.
 func (s *Shard) Wipe(ctx context.Context) error {
-	// Another reshard may happen during a wipe, so repeat until the newest one has been wiped.
+	// Another split may happen during a wipe, so repeat until the newest one has been wiped.
 	for {
 		s.view.RLock()
-		reshard := s.lastReshard()
+		split := s.lastSplit()
 		index := s.position.Index
 		s.view.RUnlock()
 
-		id := strconv.FormatUint(reshard, 10)
+		id := strconv.FormatUint(split, 10)
 		wipedID := s.wiped.why.Load() // the content of wipedFile
 		alreadyWiped := wipedID != nil && *wipedID == id
-		if reshard == 0 || alreadyWiped {
+		if split == 0 || alreadyWiped {
 			return nil
 		}
 
@@ -112,7 +112,7 @@ func (s *Shard) wipeState(ctx context.Context) error {
 	old := store.Between(s.space(0), s.space(s.position.Generation))
 	s.view.RUnlock()
 	return s.node.wipe(ctx, &s.wiping, func() ([]store.Range, error) {
-		// A handover leaves deleted records in the current generation.
+		// A reassignment leaves deleted records in the current generation.
 		return []store.Range{store.ShardRange(s.id)}, s.node.store.DeleteRange(old)
 	})
 }

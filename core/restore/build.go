@@ -117,7 +117,7 @@ func (b *Build) fill(ctx context.Context, node *replica.Offline, member *datadir
 	}
 
 	renewal := control.Renewal{
-		Cluster: member.Cluster, RenewedFrom: member.RenewedFrom, Node: member.Node, DayMS: b.Now.UnixMilli(), ResumeMS: b.Plan.Time.UnixMilli(), Unpublished: b.Plan.unpublished,
+		Cluster: member.Cluster, RenewedFrom: member.RenewedFrom, Node: member.Node, WallMS: b.Now.UnixMilli(), ResumeMS: b.Plan.Time.UnixMilli(), Unpublished: b.Plan.unpublished,
 		Detail: b.Plan.origin(member.Cluster).String(),
 	}
 	for _, choice := range b.Plan.Shards[1:] {
@@ -138,7 +138,7 @@ func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice) 
 	}
 
 	rebuild := &room.Restore{
-		ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history, LastReshard: b.Plan.lastReshard(c.ID),
+		ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history, LastSplit: b.Plan.lastSplit(c.ID),
 		Policies: b.Plan.policies(), ResumeMS: b.Plan.Time.UnixMilli(),
 	}
 

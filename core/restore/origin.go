@@ -102,7 +102,7 @@ func parseOrigin(text string) (origin, bool) {
 	return result, true
 }
 
-// origins holds the known origins by cluster.
+// origins contains the known origins by cluster.
 type origins map[string]origin
 
 func readOrigins(sources []*Source) origins {

@@ -29,8 +29,8 @@ type Plan struct {
 
 	clusters    lineage
 	ids         []uint32      // the IDs of the room shards
-	reshards    []*rpc.Cut    // the reshards in the new cluster's routes
-	unpublished *rpc.CutShard // the last reshard, if control does not know that it was carried out
+	splits      []*rpc.Cut    // the splits in the new cluster's routes
+	unpublished *rpc.CutShard // the last split, if control does not know that it was carried out
 }
 
 // A Choice names the sources of one shard.
@@ -169,7 +169,7 @@ func (p *Plan) add(c Choice, problems []string) {
 }
 
 // better reports whether a is a better source than b, which may be nil. Parts of one cluster are compared by term and
-// index, as in a Raft election, and clocks only break ties. The last reshard is compared before those, because a part may
+// index, as in a Raft election, and clocks only break ties. The last split is compared before those, because a part may
 // come from the log of the shard's parent.
 func (p *Plan) better(a, b *Part) bool {
 	// A part that agreed with the other replicas always beats one that differed from them.
@@ -180,7 +180,7 @@ func (p *Plan) better(a, b *Part) bool {
 	clusterOrder := func(x *Part) int { return slices.Index(p.clusters, x.source.Cluster) }
 	return cmp.Or(
 		cmp.Compare(clusterOrder(a), clusterOrder(b)),
-		cmp.Compare(a.LastReshard, b.LastReshard),
+		cmp.Compare(a.LastSplit, b.LastSplit),
 		cmp.Compare(a.Term, b.Term),
 		cmp.Compare(a.Index, b.Index),
 		a.Time.Compare(b.Time),

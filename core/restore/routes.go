@@ -13,14 +13,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// The new cluster takes its routes from the newest copy of the control shard. A source may be older than some reshards in
-// those routes. The missing reshards are then applied to the source's shards while they are read.
+// The new cluster takes its routes from the newest copy of the control shard. A source may be older than some splits in
+// those routes. The missing splits are then applied to the source's shards while they are read.
 
-// findRoutes sets p.reshards and p.ids from control's routes. A shard carries out a reshard before control publishes it.
-// So the reshard that control has only planned is included too, if any source shows that it was carried out.
+// findRoutes sets p.splits and p.ids from control's routes. A shard carries out a split before control publishes it.
+// So the split that control has only planned is included too, if any source shows that it was carried out.
 func (p *Plan) findRoutes(sources []*Source) {
 	state := p.control().state
-	p.reshards = state.GetRoutes().GetCuts()
+	p.splits = state.GetRoutes().GetCuts()
 	p.ids = rpc.RoomShards(state)
 
 	planned := state.GetLayout().GetPlanned().GetCut()
@@ -30,29 +30,29 @@ func (p *Plan) findRoutes(sources []*Source) {
 			continue
 		}
 
-		reshard := s.Shards[i].carriedOut()
+		split := s.Shards[i].carriedOut()
 		p.unpublished = s.Shards[i].decided
-		p.reshards = append(slices.Clip(p.reshards), reshard)
-		if reshard.GetSplit() {
-			p.ids = append(p.ids, reshard.GetTo())
+		p.splits = append(slices.Clip(p.splits), split)
+		if split.GetSplit() {
+			p.ids = append(p.ids, split.GetTo())
 		}
 		return
 	}
 }
 
-// carriedOut returns the last reshard of a part; nil if there is none, or a later one was cancelled.
+// carriedOut returns the last split of a part; nil if there is none, or a later one was cancelled.
 func (p *Part) carriedOut() *rpc.Cut {
-	if reshard := p.decided.GetCut(); reshard.GetId() == p.LastReshard {
-		return reshard
+	if split := p.decided.GetCut(); split.GetId() == p.LastSplit {
+		return split
 	}
 	return nil
 }
 
-// lastReshard returns the newest reshard that a shard must have carried out, or that has made it; nil if there is none.
-func (p *Plan) lastReshard(shard uint32) *rpc.Cut {
-	for _, reshard := range slices.Backward(p.reshards) {
-		if reshard.GetFrom() == shard || reshard.GetSplit() && reshard.GetTo() == shard {
-			return reshard
+// lastSplit returns the newest split that a shard must have carried out, or that has made it; nil if there is none.
+func (p *Plan) lastSplit(shard uint32) *rpc.Cut {
+	for _, split := range slices.Backward(p.splits) {
+		if split.GetFrom() == shard || split.GetSplit() && split.GetTo() == shard {
+			return split
 		}
 	}
 	return nil
@@ -63,67 +63,67 @@ func (p *Plan) lastReshard(shard uint32) *rpc.Cut {
 func (p *Plan) partOf(s *Source, shard uint32) *Part {
 	part := s.part(shard)
 	if part != nil && part.Problem == "" && !p.fits(part) {
-		return &Part{Problem: "it has gone through a reshard that the newest control data does not have"}
+		return &Part{Problem: "it has gone through a split that the newest control data does not have"}
 	}
 
 	// A source from before the split that created the shard has its names in the parent.
-	splitIndex := slices.IndexFunc(p.reshards, func(c *rpc.Cut) bool { return c.GetSplit() && c.GetTo() == shard })
+	splitIndex := slices.IndexFunc(p.splits, func(c *rpc.Cut) bool { return c.GetSplit() && c.GetTo() == shard })
 	usable := part != nil && part.Problem == ""
 	if !usable && splitIndex >= 0 {
-		reshard := p.reshards[splitIndex]
-		earlier := Plan{reshards: p.reshards[:splitIndex]}
-		if parent := earlier.partOf(s, reshard.GetFrom()); parent != nil && parent.Problem == "" {
-			part = parent.divided(reshard, shard)
+		split := p.splits[splitIndex]
+		earlier := Plan{splits: p.splits[:splitIndex]}
+		if parent := earlier.partOf(s, split.GetFrom()); parent != nil && parent.Problem == "" {
+			part = parent.divided(split, shard)
 		}
 	}
 
-	// Leave out the names that later reshards have taken away.
-	for _, reshard := range p.reshards {
-		if part != nil && part.Problem == "" && reshard.GetFrom() == shard && reshard.GetId() > part.LastReshard {
-			part = part.divided(reshard, shard)
+	// Leave out the names that later splits have taken away.
+	for _, split := range p.splits {
+		if part != nil && part.Problem == "" && split.GetFrom() == shard && split.GetId() > part.LastSplit {
+			part = part.divided(split, shard)
 		}
 	}
 	return part
 }
 
-// fits reports whether the reshards that a part has gone through are those of the routes. After an earlier restore, two
-// different reshards may have the same id.
+// fits reports whether the splits that a part has gone through are those of the routes. After an earlier restore, two
+// different splits may have the same id.
 func (p *Plan) fits(part *Part) bool {
-	// A reshard that the part has not carried out yet cannot conflict with the routes.
-	compatible := func(reshard *rpc.Cut) bool {
-		return reshard.GetId() > part.LastReshard || slices.ContainsFunc(p.reshards, func(c *rpc.Cut) bool { return proto.Equal(c, reshard) })
+	// A split that the part has not carried out yet cannot conflict with the routes.
+	compatible := func(split *rpc.Cut) bool {
+		return split.GetId() > part.LastSplit || slices.ContainsFunc(p.splits, func(c *rpc.Cut) bool { return proto.Equal(c, split) })
 	}
-	for _, reshard := range part.source.Shards[0].state.GetRoutes().GetCuts() {
-		if !compatible(reshard) {
+	for _, split := range part.source.Shards[0].state.GetRoutes().GetCuts() {
+		if !compatible(split) {
 			return false
 		}
 	}
 
 	// The source's control may be damaged, or behind the shard.
-	return part.LastReshard <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || compatible(part.carriedOut()))
+	return part.LastSplit <= p.lastSplit(part.ID).GetId() && (part.carriedOut() == nil || compatible(part.carriedOut()))
 }
 
-// divided applies a reshard to a part, and returns the rooms that end up in the given shard. The result's counts are not
+// divided applies a split to a part, and returns the rooms that end up in the given shard. The result's counts are not
 // valid until recount is called.
-func (p *Part) divided(reshard *rpc.Cut, shard uint32) *Part {
+func (p *Part) divided(split *rpc.Cut, shard uint32) *Part {
 	side := *p
 	side.ID = shard
 	side.uncounted = true
-	side.read = func(visit visitor) error { return room.DivideStream(reshard, shard, p.read, visit) }
+	side.read = func(visit visitor) error { return room.DivideStream(split, shard, p.read, visit) }
 	return &side
 }
 
-// recount counts a divided part. It keeps the time and the last reshard of its source. p may be nil.
+// recount counts a divided part. It keeps the time and the last split of its source. p may be nil.
 func (p *Part) recount(ctx context.Context) error {
 	if p == nil || !p.uncounted {
 		return nil
 	}
 
 	at := p.Time
-	lastReshard := p.LastReshard
+	lastSplit := p.LastSplit
 	err := p.count(func(visit visitor) error { return p.each(ctx, visit) })
 	p.Time = at
-	p.LastReshard = lastReshard
+	p.LastSplit = lastSplit
 	p.uncounted = false
 	return err
 }
@@ -148,8 +148,8 @@ func (p *Plan) emptyPart(shard uint32) *Part {
 // whereIs says where the data of a shard was.
 func (p *Plan) whereIs(shard uint32) string {
 	state := p.control().state
-	if reshard := p.unpublished.GetCut(); reshard.GetSplit() && reshard.GetTo() == shard {
-		shard = reshard.GetFrom()
+	if split := p.unpublished.GetCut(); split.GetSplit() && split.GetTo() == shard {
+		shard = split.GetFrom()
 	}
 
 	var nodes []string

@@ -13,18 +13,18 @@ import (
 var split = &rpc.Cut{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}
 
 // controlWith returns the state of a cluster that began with the shards 1 and 2.
-func controlWith(cluster string, planned *rpc.Cut, reshards ...*rpc.Cut) *rpc.ControlState {
+func controlWith(cluster string, planned *rpc.Cut, splits ...*rpc.Cut) *rpc.ControlState {
 	ids := []uint32{1, 2}
-	for _, reshard := range reshards {
-		ids = append(ids, reshard.To)
+	for _, split := range splits {
+		ids = append(ids, split.To)
 	}
 	return &rpc.ControlState{
 		Cluster: cluster, Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: ids}},
-		Routes: &rpc.Routes{First: []uint32{1, 2}, Cuts: reshards}, Layout: &rpc.Layout{Planned: &rpc.PlannedCut{Cut: planned}},
+		Routes: &rpc.Routes{First: []uint32{1, 2}, Cuts: splits}, Layout: &rpc.Layout{Planned: &rpc.PlannedCut{Cut: planned}},
 	}
 }
 
-// source returns a source of empty shards, each with the last reshard that it has gone through. Without a state, its control
+// source returns a source of empty shards, each with the last split that it has gone through. Without a state, its control
 // is damaged.
 func source(name, cluster string, state *rpc.ControlState, shards map[uint32]*rpc.Cut) *Source {
 	s := &Source{Name: name, Cluster: cluster, Content: backup.All}
@@ -32,10 +32,10 @@ func source(name, cluster string, state *rpc.ControlState, shards map[uint32]*rp
 	if state == nil {
 		s.Shards[0].Problem = "damaged"
 	}
-	for id, reshard := range shards {
+	for id, split := range shards {
 		s.Shards = append(s.Shards, &Part{
 			Shard: backup.Shard{ID: id}, Time: time.Unix(1e9, 0), source: s,
-			LastReshard: reshard.GetId(), decided: &rpc.CutShard{Cut: reshard}, read: func(visitor) error { return nil },
+			LastSplit: split.GetId(), decided: &rpc.CutShard{Cut: split}, read: func(visitor) error { return nil },
 		})
 	}
 	return s
@@ -73,7 +73,7 @@ func TestShardThatRoutesLackIsReported(t *testing.T) {
 }
 
 // After a restore, the cluster has used the id and the shard's number again, for other rooms.
-func TestReshardWithReusedIDIsRefused(t *testing.T) {
+func TestSplitWithReusedIDIsRefused(t *testing.T) {
 	other := &rpc.Cut{Id: 1, From: 2, To: 3, Split: true, Share: 1 << 31}
 	newer := source("backup", "b", controlWith("b", nil, other), map[uint32]*rpc.Cut{1: nil, 2: other})
 	newer.RenewedFrom = []string{"a"}

@@ -26,7 +26,7 @@ type ShardData struct {
 // ChooseShard picks the newest history and settings of one shard from the sources, to recover it in a running cluster.
 // That cluster's routes determine which rooms belong to the shard.
 func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sources []*Source) (*ShardData, error) {
-	p := &Plan{clusters: append(slices.Clone(state.GetRenewedFrom()), state.GetCluster()), reshards: state.GetRoutes().GetCuts()}
+	p := &Plan{clusters: append(slices.Clone(state.GetRenewedFrom()), state.GetCluster()), splits: state.GetRoutes().GetCuts()}
 	for _, s := range sources {
 		// A file that the operator has named must be from this cluster or an ancestor. Files found in a folder are filtered
 		// below.

@@ -47,18 +47,18 @@ type visitor = func(key, value []byte) error
 // A Part is what a source has of one shard.
 type Part struct {
 	backup.Shard
-	Time        time.Time `json:"time"`               // of the backup, or of a directory's last entry
-	Problem     string    `json:"problem,omitempty"`  // why this part of a directory cannot be used
-	Stopped     string    `json:"stopped,omitempty"`  // why it lacks the end of its log
-	Differs     bool      `json:"differs,omitempty"`  // a majority of the replicas had another state
-	LastReshard uint64    `json:"last_cut,omitempty"` // the last reshard that the shard had carried out
+	Time      time.Time `json:"time"`               // of the backup, or of a directory's last entry
+	Problem   string    `json:"problem,omitempty"`  // why this part of a directory cannot be used
+	Stopped   string    `json:"stopped,omitempty"`  // why it lacks the end of its log
+	Differs   bool      `json:"differs,omitempty"`  // a majority of the replicas had another state
+	LastSplit uint64    `json:"last_cut,omitempty"` // the last split that the shard had carried out
 	Counts
 
 	read                    func(visitor) error
-	uncounted               bool          // a reshard was applied to it, so Counts is out of date until recount is called
-	decided                 *rpc.CutShard // the shard's newest decision about a reshard
+	uncounted               bool          // a split was applied to it, so Counts is out of date until recount is called
+	decided                 *rpc.CutShard // the shard's newest decision about a split
 	source                  *Source
-	wallClock               machine.Day       // converts between the shard's time and the time of day
+	wallClock               machine.WallClock // converts between the shard's time and wall-clock time
 	policies                *rpc.Policies     // a room shard's copy
 	state                   *rpc.ControlState // only for the control shard
 	erasures                []*rpc.Erasure    // only for the control shard
@@ -67,7 +67,7 @@ type Part struct {
 	historySum, settingsSum uint64            // checksums: see room.Counts
 }
 
-// Counts say how much a shard holds.
+// Counts say how much a shard contains.
 type Counts struct {
 	Rooms     uint64 `json:"rooms"`
 	Messages  uint64 `json:"messages"`
@@ -280,12 +280,12 @@ func (p *Part) count(each func(visitor) error) error {
 		var c room.Counts
 		err := each(c.Add)
 		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
-		p.Time = time.UnixMilli(c.DayMS).UTC()
+		p.Time = time.UnixMilli(c.WallMS).UTC()
 		p.historySum = c.History
 		p.settingsSum = c.Settings
-		p.LastReshard = c.LastReshard
+		p.LastSplit = c.LastSplit
 		p.decided = c.Decided
-		p.wallClock = c.Day
+		p.wallClock = c.WallClock
 		p.policies = c.Policies
 		return err
 	}
@@ -304,7 +304,7 @@ func (p *Part) count(each func(visitor) error) error {
 	p.erasures = c.Erasures
 	p.settingsSum = c.Sum
 	p.deletions = c.Deletions
-	p.wallClock = c.Day()
+	p.wallClock = c.WallClock()
 	p.restores = c.Restores
 	p.Counts = Counts{
 		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)), Deletions: len(c.Deletions.Records),

@@ -43,7 +43,7 @@ type Expired struct {
 	Sanctions uint64 `json:"sanctions"`
 }
 
-// ResumeAt sets the time of day at which the new cluster resumes, and counts what has expired by then.
+// ResumeAt sets the wall-clock time at which the new cluster resumes, and counts what has expired by then.
 func (p *Plan) ResumeAt(ctx context.Context, at time.Time) error {
 	p.Time = at
 	p.Expired = Expired{}
@@ -51,7 +51,7 @@ func (p *Plan) ResumeAt(ctx context.Context, at time.Time) error {
 		return nil
 	}
 
-	controlTime := p.control().wallClock.LogTime(at.UnixMilli())
+	controlTime := p.control().wallClock.LogTimeMS(at.UnixMilli())
 	for _, stored := range p.control().state.GetSanctions().GetSanctions() {
 		if sanction.HasEnded(stored, controlTime) {
 			p.Expired.Sanctions++
@@ -59,7 +59,7 @@ func (p *Plan) ResumeAt(ctx context.Context, at time.Time) error {
 	}
 
 	for _, choice := range p.Shards[1:] {
-		expiry := room.NewExpiry(choice.settings.wallClock.LogTime(at.UnixMilli()), p.control().state.GetLevel(), p.policies())
+		expiry := room.NewExpiry(choice.settings.wallClock.LogTimeMS(at.UnixMilli()), p.control().state.GetLevel(), p.policies())
 		if err := countExpired(ctx, choice, expiry); err != nil {
 			return fmt.Errorf("shard %d: %w", choice.ID, err)
 		}

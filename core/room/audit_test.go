@@ -12,7 +12,7 @@ import (
 // splitOff returns both shards after a split that moves the rooms of a pattern.
 func (s *site) splitOff(pattern string) (parent, child *replica) {
 	s.t.Helper()
-	s.lead(protocol.OK, reshardCommand(reshardOf(1, true, pattern)))
+	s.lead(protocol.OK, splitCommand(splitOf(1, true, pattern)))
 	parent, child, err := divided(s.replica)
 	if err != nil {
 		s.t.Fatal(err)

@@ -22,13 +22,13 @@ func EachSetting(r machine.Reader, visit func(key, value []byte) error) error {
 	return nil
 }
 
-// Counts sums up what the stored key-value entries of a shard hold.
+// Counts sums up what the stored key-value entries of a shard contain.
 type Counts struct {
 	Rooms, Messages, Sanctions, Audit uint64
-	DayMS                             int64 // time of day of the last entry
-	Day                               machine.Day
+	WallMS                            int64 // wall-clock time of the last entry
+	WallClock                         machine.WallClock
 	Policies                          *rpc.Policies // nil: none were set
-	LastReshard                       uint64
+	LastSplit                         uint64
 	Decided                           *rpc.CutShard // see Shard.Decision
 
 	// History and Settings are checksums with which a restore compares its result to its source. They leave out epochs,
@@ -55,16 +55,16 @@ func (c *Counts) Add(key, value []byte) error {
 	case keyspace.Clock:
 		var tx txn.Tx
 		if len(key) == 1 && loadClock(&tx, nil, content) == nil {
-			c.DayMS = tx.Day()
-			c.Day = tx.Clock
+			c.WallMS = tx.WallTimeMS()
+			c.WallClock = tx.Clock
 		}
 	case keyspace.Policies:
 		c.Policies = &rpc.Policies{}
 		return proto.Unmarshal(content, c.Policies)
-	case keyspace.Reshard:
-		var rs resharder
+	case keyspace.Split:
+		var rs splitter
 		if rs.load(nil, content) {
-			c.LastReshard = rs.lastID
+			c.LastSplit = rs.lastID
 			c.Decided = rs.decided
 		}
 	case keyspace.Room:

@@ -64,12 +64,12 @@ func BenchmarkApply(b *testing.B) {
 				for _, n := range numbers {
 					hex.Encode(n, binary.BigEndian.AppendUint32(nil, uint32(i)))
 				}
-				entry = room.AppendEntry(entry[:0], now, room.AppendSection(nil, 7, 1, next, rpc.PackCommands(commands...)))
+				entry = room.AppendEntry(entry[:0], now, room.AppendEdgeBatch(nil, 7, 1, next, rpc.PackCommands(commands...)))
 				effects, err := s.Apply(uint64(i)+2, entry, discard{})
 				if err != nil {
 					b.Fatal(err)
 				}
-				if r := effects.(*room.Effects).Sections[0].Results[publishes-1]; r.Code != 0 || r.Duplicate {
+				if r := effects.(*room.Effects).EdgeBatches[0].Results[publishes-1]; r.Code != 0 || r.Duplicate {
 					b.Fatal(r)
 				}
 				next += publishes

@@ -19,7 +19,7 @@ func storeClock(tx *txn.Tx, b machine.Batch) {
 	b.Set(key, machine.EndValue(key, tx.Clock.Append(value)))
 }
 
-// loadClock loads the shard's time and its offset from the time of day. key is the stored key without its first byte.
+// loadClock loads the shard's time and its offset from the wall clock. key is the stored key without its first byte.
 func loadClock(tx *txn.Tx, key, content []byte) error {
 	if len(key) > 0 {
 		return nil // a longer key with the clock's prefix records the level, which readLevel loads

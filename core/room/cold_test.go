@@ -47,7 +47,7 @@ func newChat(level uint32) *chat {
 
 func (c *chat) send(commands ...[]byte) []*rpc.Result {
 	c.now++
-	return c.must(c.now, fromEdge(laneAt{edge: 1, generation: c.index + 1, first: 1}, append([][]byte{lease("e", 5000)}, commands...)...)).Sections[0].Results[1:]
+	return c.must(c.now, fromEdge(laneAt{edge: 1, generation: c.index + 1, first: 1}, append([][]byte{lease("e", 5000)}, commands...)...)).EdgeBatches[0].Results[1:]
 }
 
 // fill appends blocks to a room.

@@ -10,16 +10,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A decoder splits entries into sections and commands. It reuses its memory.
+// A decoder splits entries into edge batches and commands. It reuses its memory.
 type decoder struct {
-	sections []section
+	batches  []edgeBatch
 	commands []command
 }
 
-// section is a decoded rpc.Section; its commands lie in the payload.
-type section struct {
+// edgeBatch is a decoded rpc.Section; its commands lie in the payload.
+type edgeBatch struct {
 	edge, generation, first uint64
-	bad                     bool // the section cannot be decoded
+	bad                     bool // the edge batch cannot be decoded
 	shortage                rpc.Shortage
 	commands                []command
 	traces                  []*rpc.Trace
@@ -50,7 +50,7 @@ const (
 	opPatterns        = 24
 	opReplayEvents    = 27
 	opEraseName       = 28
-	opReshard         = 29
+	opSplit           = 29
 )
 
 // Known reports whether every replica can apply an encoded rpc.Command of an edge. A core node refuses other commands
@@ -63,7 +63,7 @@ func Known(cmd []byte) bool {
 	}
 
 	switch c.op {
-	case opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opReshard:
+	case opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opSplit:
 		return false // only the leader writes these, when all replicas are ready
 	default:
 		return true
@@ -102,7 +102,7 @@ func parseCommand(cmd []byte) (command, error) {
 		}
 
 		switch num {
-		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opReshard:
+		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opSplit:
 			if fields > 0 || kind != protowire.BytesType {
 				return command{}, nil
 			}
@@ -122,15 +122,15 @@ func parseCommand(cmd []byte) (command, error) {
 }
 
 // decodeEntry verifies the entry's checksum and finds all commands. So an entry that cannot be applied is refused
-// before any part of it is applied. wallMS is 0 if the entry has no time of day.
+// before any part of it is applied. wallMS is 0 if the entry has no wall-clock time.
 //
 // The content is an rpc.Entry, with these field numbers:
 //
 //	1: the shard's time
-//	2: a section, repeated
-//	3: the time of day
+//	2: an edge batch, repeated
+//	3: the wall-clock time
 func (d *decoder) decodeEntry(payload []byte) (timeMS, wallMS int64, err error) {
-	d.sections = d.sections[:0]
+	d.batches = d.batches[:0]
 	d.commands = d.commands[:0]
 
 	b, err := machine.OpenEntry(payload)
@@ -154,7 +154,7 @@ func (d *decoder) decodeEntry(payload []byte) (timeMS, wallMS int64, err error) 
 			var body []byte
 			body, n = protowire.ConsumeBytes(b)
 			if n >= 0 {
-				if err := d.decodeSection(body); err != nil {
+				if err := d.decodeEdgeBatch(body); err != nil {
 					return 0, 0, err
 				}
 			}
@@ -173,27 +173,27 @@ func (d *decoder) decodeEntry(payload []byte) (timeMS, wallMS int64, err error) 
 	return timeMS, wallMS, nil
 }
 
-// decodeSection appends an rpc.Section to d.sections. A malformed one is marked as bad, and is no error. For example:
+// decodeEdgeBatch appends an rpc.Section to d.batches. A malformed one is marked as bad, and is no error. For example:
 //
 //	1: edge 7, 2: generation 1, 3: first ordinal 1, 4: a lease, 4: a publish, 5: the trace of that publish
-func (d *decoder) decodeSection(b []byte) error {
-	var sec section
+func (d *decoder) decodeEdgeBatch(b []byte) error {
+	var batch edgeBatch
 	start := len(d.commands)
-	for len(b) > 0 && !sec.bad {
+	for len(b) > 0 && !batch.bad {
 		num, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
-			sec.bad = true
+			batch.bad = true
 			break
 		}
 		b = b[n:]
 
 		switch {
 		case num == 1 && kind == protowire.Fixed64Type:
-			sec.edge, n = protowire.ConsumeFixed64(b)
+			batch.edge, n = protowire.ConsumeFixed64(b)
 		case num == 2 && kind == protowire.VarintType:
-			sec.generation, n = protowire.ConsumeVarint(b)
+			batch.generation, n = protowire.ConsumeVarint(b)
 		case num == 3 && kind == protowire.VarintType:
-			sec.first, n = protowire.ConsumeVarint(b)
+			batch.first, n = protowire.ConsumeVarint(b)
 		case num == 4 && kind == protowire.BytesType:
 			var cmd []byte
 			cmd, n = protowire.ConsumeBytes(b)
@@ -208,39 +208,39 @@ func (d *decoder) decodeSection(b []byte) error {
 			var t []byte
 			t, n = protowire.ConsumeBytes(b)
 			if n >= 0 {
-				sec.trace(t)
+				batch.trace(t)
 			}
 		case num == fieldShortage && kind == protowire.VarintType:
 			var shortage uint64
 			shortage, n = protowire.ConsumeVarint(b)
-			sec.shortage = rpc.Shortage(min(shortage, uint64(rpc.Shortage_SHORTAGE_KEYS)))
+			batch.shortage = rpc.Shortage(min(shortage, uint64(rpc.Shortage_SHORTAGE_KEYS)))
 		case num > fieldShortage:
-			return fmt.Errorf("section field %d: %w", num, ErrNewer)
+			return fmt.Errorf("batch field %d: %w", num, ErrNewer)
 		default:
 			n = -1 // a known field with the wrong type; protowire also reports errors as negative lengths
 		}
 		if n < 0 {
-			sec.bad = true
+			batch.bad = true
 			break
 		}
 		b = b[n:]
 	}
 
-	// If an append has moved d.commands to a larger array, the earlier sections still use the old one.
-	sec.commands = d.commands[start:len(d.commands):len(d.commands)]
-	if sec.bad {
-		sec = section{bad: true}
+	// If an append has moved d.commands to a larger array, the earlier edge batches still use the old one.
+	batch.commands = d.commands[start:len(d.commands):len(d.commands)]
+	if batch.bad {
+		batch = edgeBatch{bad: true}
 	}
-	d.sections = append(d.sections, sec)
+	d.batches = append(d.batches, batch)
 	return nil
 }
 
 // hasTerm reports whether this entry is the first one of a new leader. Then leases that ended during the election are
 // renewed, and do not expire.
 func (d *decoder) hasTerm() bool {
-	for i := range d.sections {
-		if d.sections[i].edge == 0 { // the leader's own section
-			for _, c := range d.sections[i].commands {
+	for i := range d.batches {
+		if d.batches[i].edge == 0 { // the leader's own batch
+			for _, c := range d.batches[i].commands {
 				if c.op == opTerm {
 					return true
 				}
@@ -250,11 +250,11 @@ func (d *decoder) hasTerm() bool {
 	return false
 }
 
-// header returns what a lane must know to accept the section.
-func (sec *section) header() lanes.Section {
-	h := lanes.Section{Edge: sec.edge, Generation: sec.generation, First: sec.first, Commands: len(sec.commands)}
-	if sec.first == 1 && len(sec.commands) > 0 && sec.commands[0].op == opLease {
-		h.Lease = lanes.DecodeLease(sec.commands[0].body)
+// header returns what a lane must know to accept the edge batch.
+func (batch *edgeBatch) header() lanes.EdgeBatch {
+	h := lanes.EdgeBatch{Edge: batch.edge, Generation: batch.generation, First: batch.first, Commands: len(batch.commands)}
+	if batch.first == 1 && len(batch.commands) > 0 && batch.commands[0].op == opLease {
+		h.Lease = lanes.DecodeLease(batch.commands[0].body)
 	}
 	return h
 }

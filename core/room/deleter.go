@@ -51,7 +51,7 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		}
 	}
 
-	deletion := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room), KeepsLocks: keepsLocks}
+	deletion := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.WallTimeMS(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room), KeepsLocks: keepsLocks}
 	hadHistory := false
 	if r != nil && !r.log.Deleted() {
 		var code protocol.Code
@@ -94,7 +94,7 @@ func (h *deleter) clearRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return protocol.Forbidden
 	}
 
-	clearing := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: r != nil, Cleared: true}
+	clearing := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.WallTimeMS(), ShardTimeMs: h.tx.Time, Found: r != nil, Cleared: true}
 	hadHistory := false
 	if r != nil && !r.log.Emptied() && r.log.Head() > 0 {
 		var code protocol.Code
@@ -166,7 +166,7 @@ func (h *deleter) clearSettings(m *rpc.Moderate, keepLocks bool) bool {
 	changed := settings.Diff(before, kept)
 	changedAt := int64(old.Version()) // versions follow the shard's time
 	// When a restore repeats a deletion, settings that were changed after the original deletion must stay.
-	changedSinceDeletion := m.Repeats != nil && !m.Repeats.Covers(changedAt, h.tx.Clock.Of(changedAt))
+	changedSinceDeletion := m.Repeats != nil && !m.Repeats.Covers(changedAt, h.tx.Clock.WallTimeMS(changedAt))
 	if len(changed) == 0 || changedSinceDeletion {
 		return false
 	}
@@ -180,14 +180,14 @@ func (h *deleter) clearSettings(m *rpc.Moderate, keepLocks bool) bool {
 
 // eraseUser applies an encoded rpc.EraseName command. It removes what a purge in each room does not reach: pins and
 // review items that have outlasted their rooms, and the user's display name in events.
-func (h *deleter) eraseUser(body []byte, lastReshard uint64) protocol.Code {
+func (h *deleter) eraseUser(body []byte, lastSplit uint64) protocol.Code {
 	in := &rpc.EraseName{}
 	if h.tx.Level < rpc.LevelEraseName || proto.Unmarshal(body, in) != nil ||
 		!keyspace.ValidName(in.User, protocol.MaxUser) || len(in.Rooms) > rpc.MaxPattern {
 		return protocol.BadCommand
 	}
-	if in.Cut < lastReshard {
-		// The sender's routes are from before the last reshard, so rooms may have moved.
+	if in.Cut < lastSplit {
+		// The sender's routes are from before the last split, so rooms may have moved.
 		return protocol.Fenced
 	}
 

@@ -169,9 +169,9 @@ func TestRestoreDeletesOnlyOlderContent(t *testing.T) {
 	for _, used := range []*site{s, recreated, missed} {
 		used.fillTrack("new")
 	}
-	fastDay := &rpc.RoomDeletion{Room: "live", ShardTimeMs: record.ShardTimeMs, TimeMs: 9 * wallMS}
+	fastWallClock := &rpc.RoomDeletion{Room: "live", ShardTimeMs: record.ShardTimeMs, TimeMs: 9 * wallMS}
 	fastShard := &rpc.RoomDeletion{Room: "live", ShardTimeMs: 9 * wallMS, TimeMs: record.TimeMs}
-	if got, _ := recreated.restoreWith(fastDay, fastShard); !slices.Equal(got.shown(), []string{"new"}) {
+	if got, _ := recreated.restoreWith(fastWallClock, fastShard); !slices.Equal(got.shown(), []string{"new"}) {
 		t.Errorf("after a wrong clock, the track has %q", got.shown())
 	}
 	for name, c := range map[string]struct {
@@ -200,7 +200,7 @@ func TestRestoreKeepsWhatAnErasedUserWroteAfterADeletion(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
 	s.comment(protocol.OK, "ann", "old", &wire.Danmaku{})
 	s.deleteRoom()
-	erasure := &rpc.Erasure{User: "ann", Rooms: "*", TimeMs: s.Day()}
+	erasure := &rpc.Erasure{User: "ann", Rooms: "*", TimeMs: s.WallTimeMS()}
 	s.wait(10)
 	s.comment(protocol.OK, "ann", "new", &wire.Danmaku{})
 

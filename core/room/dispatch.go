@@ -9,18 +9,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
-	out := SectionResult{Edge: sec.edge, Generation: sec.generation, First: sec.first}
-	if sec.bad {
+func (s *Shard) applyEdgeBatch(batch *edgeBatch, effects *Effects) EdgeBatchResult {
+	out := EdgeBatchResult{Edge: batch.edge, Generation: batch.generation, First: batch.first}
+	if batch.bad {
 		out.Reset = protocol.BadCommand
 		return out
 	}
 
-	// A section without an edge is the leader's own, and needs no lane.
+	// A batch without an edge is the leader's own, and needs no lane.
 	var lane *lanes.Lane
 	isNewLane := false
-	if sec.edge != 0 {
-		lane, isNewLane, out.Reset = s.lanes.Accept(sec.header(), s.resharder.lastID)
+	if batch.edge != 0 {
+		lane, isNewLane, out.Reset = s.lanes.Accept(batch.header(), s.splitter.lastID)
 		if out.Reset != protocol.OK {
 			return out
 		}
@@ -28,12 +28,12 @@ func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
 
 	s.rooms.shortage = rpc.Shortage_SHORTAGE_NONE
 	if s.tx.Level >= rpc.LevelMemory {
-		s.rooms.shortage = sec.shortage
+		s.rooms.shortage = batch.shortage
 	}
 
-	results := make([]rpc.Result, len(sec.commands))
-	out.Results = make([]*rpc.Result, len(sec.commands))
-	for i, c := range sec.commands {
+	results := make([]rpc.Result, len(batch.commands))
+	out.Results = make([]*rpc.Result, len(batch.commands))
+	for i, c := range batch.commands {
 		res := &results[i]
 		out.Results[i] = res
 		if lane == nil {
@@ -41,8 +41,8 @@ func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
 			continue
 		}
 		res.Code = uint32(s.laneCommand(lane, c, res, effects))
-		if len(sec.traces) > 0 {
-			s.publisher.addTrace(sec, i, res)
+		if len(batch.traces) > 0 {
+			s.publisher.addTrace(batch, i, res)
 		}
 	}
 
@@ -90,9 +90,9 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
 	case opPolicies:
 		return s.applyPolicies(c.body)
 	case opModerate:
-		return s.moderator.apply(c.body, rpc.Rank_OPERATOR, s.resharder.lastID, res)
+		return s.moderator.apply(c.body, rpc.Rank_OPERATOR, s.splitter.lastID, res)
 	case opEraseName:
-		return s.moderator.deleter.eraseUser(c.body, s.resharder.lastID)
+		return s.moderator.deleter.eraseUser(c.body, s.splitter.lastID)
 	case opPatterns:
 		return s.sanctions.SetPatterns(c.body)
 	case opWebhooks:
@@ -101,8 +101,8 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
 		return s.outbox.Delivered(c.body)
 	case opReplayEvents:
 		return s.outbox.Replay(c.body, res)
-	case opReshard:
-		s.resharder.request(c.body, res) // the end of the entry sets the result
+	case opSplit:
+		s.splitter.request(c.body, res) // the end of the entry sets the result
 		return protocol.OK
 	default:
 		return protocol.BadCommand

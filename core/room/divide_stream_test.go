@@ -14,12 +14,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// restoredSide restores one side of a reshard from the state before it, as a shard whose log is shifted by some indexes.
-func restoredSide(before *replica, reshard *rpc.Cut, shard uint32, by int64) (*replica, error) {
+// restoredSide restores one side of a split from the state before it, as a shard whose log is shifted by some indexes.
+func restoredSide(before *replica, split *rpc.Cut, shard uint32, by int64) (*replica, error) {
 	r := &replica{Shard: room.New(shard), index: before.index + uint64(by)}
-	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastReshard: reshard}
+	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastSplit: split}
 	each := func(visit func(key, value []byte) error) error { return machine.All(&before.store, visit) }
-	return r, errors.Join(room.DivideStream(reshard, shard, each, x.AddHistory), x.Finish(nil, nil), r.Load(&r.store), r.Check(&r.store))
+	return r, errors.Join(room.DivideStream(split, shard, each, x.AddHistory), x.Finish(nil, nil), r.Load(&r.store), r.Check(&r.store))
 }
 
 // A room is the same whether a backup is divided while it is restored, or is restored whole.
@@ -38,13 +38,13 @@ func TestRestoreDividesEventsAndReviewItems(t *testing.T) {
 			g.learn(e)
 			before.must(g.time, fromEdge(laneAt{edge: 9, generation: n + 1, first: 1}, leaseAfter(0), decoration(g, before, n+1)))
 		}
-		whole, err := restoredSide(before, reshardOf(7, true).Cut, 1, 5000) // this reshard moves nothing
+		whole, err := restoredSide(before, splitOf(7, true).Cut, 1, 5000) // this split moves nothing
 		if err != nil {
 			t.Fatal(err)
 		}
-		reshard := reshardOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...).Cut
-		for _, shard := range []uint32{reshard.From, reshard.To} {
-			side, err := restoredSide(before, reshard, shard, 5000)
+		split := splitOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...).Cut
+		for _, shard := range []uint32{split.From, split.To} {
+			side, err := restoredSide(before, split, shard, 5000)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,7 +53,7 @@ func TestRestoreDividesEventsAndReviewItems(t *testing.T) {
 			}
 			for _, name := range roomNames {
 				want := newReplica()
-				if reshard.Moves(name) == (shard == reshard.To) {
+				if split.Moves(name) == (shard == split.To) {
 					want = whole
 				}
 				// Events from the restore itself, such as of members who leave, have ids of their own shard.
@@ -79,7 +79,7 @@ func TestDividedBackupKeepsOldEventIDsAndGivesNewOnesItsOwn(t *testing.T) {
 		s.must(0, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, leaseAfter(0), publish("live", "ann", "k", "old")))
 		old, _ := s.follow("w", room.QueueOf("live"))
 
-		child, err := restoredSide(s, reshardOf(1, true, "*").Cut, 2, by)
+		child, err := restoredSide(s, splitOf(1, true, "*").Cut, 2, by)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@
 //
 // Shard decodes an entry, lets each component expire what is due, and dispatches the commands. A command for one
 // component goes directly to it. Others go to a handler, which has only the components that it needs: publisher,
-// membership, moderator or resharder. A handler touches each room that it changes. At the end of the entry, the registry
+// membership, moderator or splitter. A handler touches each room that it changes. At the end of the entry, the registry
 // maintains the touched rooms, and reports their changes in Effects.
 //
 // Sanctions, settings and review queues belong to a name, and outlast its room. They report changes to the notifier,

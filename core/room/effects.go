@@ -7,34 +7,38 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Effects holds the changes by one entry, for the lanes that wait for it and for the feeds. Apply returns a *Effects,
-// which then belongs to the caller.
+// Effects describes what one log entry has changed. Apply returns a *Effects, which then belongs to the caller.
 type Effects struct {
-	Time     int64           // the shard's time after the entry, Unix milliseconds
-	Sections []SectionResult // as in the entry
-	Blocks   []msglog.Block  // at most one per room, in the order of the first append
-	Updates  []Update        // at most one per room
-	Gone     []Gone          // dropped rooms, which are not in Blocks or Updates
-	Events   uint16          // bit i: queue i has new events for webhooks, or the webhooks have changed
+	Time int64 // the shard's time after the entry, in Unix milliseconds
 
-	// References to events that were deleted before all webhooks had received them: because they were too old, and
-	// because there were too many.
-	EventsExpired, EventsOverflowed int
-	// Erased has bit i set if a purge, an erasure or a deletion has removed text from events that were read from queue i.
-	Erased uint16
+	// For the lanes, which return the results to the edges.
+	EdgeBatches []EdgeBatchResult // in the order of the entry
 
-	// Reshard is the reshard that the entry has carried out, after all of its sections; nil: none. Shared, read only.
-	Reshard *rpc.CutShard
+	// For the feeds, which send the changes of rooms to the edges.
+	Blocks       []msglog.Block // the new messages: at most one block per room, in the order of the first append
+	Updates      []Update       // all other changes: at most one per room
+	DroppedRooms []DroppedRoom  // these are not in Blocks or Updates
 
-	ReactCommands int // in the entry, including repeated ones
+	// For the readers of webhook events. In both masks, bit i stands for queue i.
+	QueuesWithEvents  uint16 // the queue has new events, or the webhooks have changed
+	QueuesWithErasure uint16 // a purge, an erasure or a deletion has removed text from events that were read from it
+
+	// Split is the split that the entry has carried out, after all of its edge batches; nil: none. Shared, read only.
+	Split *rpc.CutShard
+
+	// For metrics. The first two count references to events that were deleted before all webhooks had received them.
+	EventsExpired    int // because they were too old
+	EventsOverflowed int // because there were too many
+	ReactCommands    int // the entry's commands with reactions, including repeated ones
 }
 
-// SectionResult is the result of one section of the entry.
-type SectionResult struct {
-	Edge       uint64
-	Generation uint64
-	First      uint64
-	// Reset is not OK if the section was fenced off or its lane is unknown. Then nothing of it was applied, and
+// EdgeBatchResult is the result of one edge batch: the consecutive commands of one lane in the entry.
+type EdgeBatchResult struct {
+	Edge       uint64 // the edge's incarnation; 0: the commands are the leader's own
+	Generation uint64 // of the lane
+	First      uint64 // the ordinal of the first command within that generation
+
+	// Reset is not OK if the batch was fenced off or its lane is unknown. Then none of its commands was applied, and
 	// Results is nil.
 	Reset   protocol.Code
 	Results []*rpc.Result // one for each command
@@ -57,8 +61,8 @@ type Update struct {
 	RetainedFrom uint64               // oldest seq in the history; 0 unless it changed without a new message
 }
 
-// Gone reports that an idle room was dropped.
-type Gone struct {
+// A DroppedRoom is an idle room that the entry has dropped.
+type DroppedRoom struct {
 	Room  string
 	Epoch uint64
 }
@@ -72,8 +76,9 @@ type Info struct {
 	// Moderation has the sanctions and the slow mode of the room's name; nil: none. It is shared and read only.
 	Moderation *rpc.ModerationState
 	Reactions  []*rpc.ReactionCount // the totals; shared, read only
-	// Configured and Reviewed say whether settings.Read and review.ReadState would find anything.
-	Configured, Reviewed bool
+
+	HasSettings    bool // whether settings.Read would find anything
+	HasReviewQueue bool // whether review.ReadState would find anything
 }
 
 // MaxPresenceEvents bounds the joined and the left users that one update names. Above it, the update still has the

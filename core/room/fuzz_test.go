@@ -75,13 +75,13 @@ func FuzzApplyEntry(f *testing.F) {
 	f.Fuzz(func(t *testing.T, entry []byte) { tryEntry(t, prepared(), entry) })
 }
 
-func FuzzApplySections(f *testing.F) {
+func FuzzApplyEdgeBatches(f *testing.F) {
 	for _, c := range seeds() {
 		f.Add(int64(2000), fromEdge(laneAt{edge: 1, generation: 1, first: 6}, c))
 	}
 	f.Add(int64(1)<<62, []byte{0x12, 0x01, 0xff})
-	f.Fuzz(func(t *testing.T, timeMS int64, sections []byte) {
-		tryEntry(t, prepared(), room.AppendEntry(nil, timeMS, sections))
+	f.Fuzz(func(t *testing.T, timeMS int64, batches []byte) {
+		tryEntry(t, prepared(), room.AppendEntry(nil, timeMS, batches))
 	})
 }
 
@@ -99,8 +99,8 @@ func FuzzApplyCommand(f *testing.F) {
 		if (effects != nil) != room.Known(command) && (effects == nil || !leaders) {
 			t.Fatalf("Known = %t, applied = %t", room.Known(command), effects != nil)
 		}
-		if effects != nil && (len(effects.Sections) != 1 || len(effects.Sections[0].Results) != 1) {
-			t.Fatalf("%+v: want one result", effects.Sections)
+		if effects != nil && (len(effects.EdgeBatches) != 1 || len(effects.EdgeBatches[0].Results) != 1) {
+			t.Fatalf("%+v: want one result", effects.EdgeBatches)
 		}
 		if effects != nil {
 			for _, b := range effects.Blocks {

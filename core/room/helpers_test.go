@@ -76,9 +76,9 @@ func start(store *machinetest.Memory) error {
 	return s.Verify(store)
 }
 
-// apply applies sections, made by room.AppendSection, as one entry.
-func (r *replica) apply(timeMS int64, sections ...[]byte) (*room.Effects, error) {
-	return r.applyEntry(room.AppendEntry(nil, timeMS, slices.Concat(sections...)))
+// apply applies edge batches, made by room.AppendEdgeBatch, as one entry.
+func (r *replica) apply(timeMS int64, batches ...[]byte) (*room.Effects, error) {
+	return r.applyEntry(room.AppendEntry(nil, timeMS, slices.Concat(batches...)))
 }
 
 func (r *replica) applyEntry(entry []byte) (*room.Effects, error) {
@@ -101,16 +101,16 @@ func (b knownKinds) Set(key, value []byte) {
 }
 
 // must is apply for valid entries.
-func (r *replica) must(timeMS int64, sections ...[]byte) *room.Effects {
-	effects, err := r.apply(timeMS, sections...)
+func (r *replica) must(timeMS int64, batches ...[]byte) *room.Effects {
+	effects, err := r.apply(timeMS, batches...)
 	if err != nil {
 		panic(err)
 	}
 	return effects
 }
 
-// day encodes the leader's time of day, which entries have in addition to sections from rpc.LevelDay on.
-func day(wallMS int64) []byte {
+// wallTime encodes the leader's wall-clock time, which entries have in addition to edge batches from rpc.LevelDay on.
+func wallTime(wallMS int64) []byte {
 	b, err := proto.Marshal(&rpc.Entry{DayMs: wallMS})
 	if err != nil {
 		panic(err)
@@ -118,15 +118,15 @@ func day(wallMS int64) []byte {
 	return b
 }
 
-// A laneAt says where a section belongs in an edge's lane. first is the ordinal of its first command.
+// A laneAt says where an edge batch belongs in an edge's lane. first is the ordinal of its first command.
 type laneAt struct{ edge, generation, first uint64 }
 
-// fromEdge encodes a section with commands of an edge.
+// fromEdge encodes an edge batch with commands of an edge.
 func fromEdge(at laneAt, commands ...[]byte) []byte {
-	return room.AppendSection(nil, at.edge, at.generation, at.first, rpc.PackCommands(commands...))
+	return room.AppendEdgeBatch(nil, at.edge, at.generation, at.first, rpc.PackCommands(commands...))
 }
 
-// fromLeader encodes a section with commands of the shard's leader, which has no lane.
+// fromLeader encodes a batch with commands of the shard's leader, which has no lane.
 func fromLeader(commands ...[]byte) []byte { return fromEdge(laneAt{}, commands...) }
 
 func checkEqual[T comparable](t *testing.T, what string, got, want T) {
@@ -139,7 +139,7 @@ func checkEqual[T comparable](t *testing.T, what string, got, want T) {
 // describe returns the complete effects as text.
 func describe(e *room.Effects) string {
 	var b strings.Builder
-	for _, s := range e.Sections {
+	for _, s := range e.EdgeBatches {
 		who := fmt.Sprintf("lane %d", s.Edge)
 		if s.Edge == 0 {
 			who = "leader"
@@ -176,7 +176,7 @@ func describe(e *room.Effects) string {
 		}
 		b.WriteByte('\n')
 	}
-	for _, g := range e.Gone {
+	for _, g := range e.DroppedRooms {
 		fmt.Fprintf(&b, "gone %s@%d\n", g.Room, g.Epoch)
 	}
 	return b.String()

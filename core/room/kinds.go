@@ -86,7 +86,7 @@ var kinds = []kind{
 	{keyspace.TextUntil, onDemand, byRoom(nameAfterTwoNumbers), unchanged, plain},
 	{keyspace.TextOf, onDemand, byRoom(nameInSecondText), unchanged, plain},
 
-	{keyspace.Reshard, each(loader.reshard), toBoth, unchanged, inSettingsBackup}, // Restore.Finish rewrites these two
+	{keyspace.Split, each(loader.splitDecision), toBoth, unchanged, inSettingsBackup}, // Restore.Finish rewrites these two
 	{keyspace.EpochShift, onDemand, toBoth, unchanged, inSettingsBackup},
 }
 

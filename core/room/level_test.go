@@ -27,12 +27,12 @@ func TestLeaderRaisesTheLevel(t *testing.T) {
 	}
 
 	effects := r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2}, raiseLevel(2)))
-	checkEqual(t, "result of an edge's command", protocol.Code(effects.Sections[0].Results[0].Code), protocol.BadCommand)
+	checkEqual(t, "result of an edge's command", protocol.Code(effects.EdgeBatches[0].Results[0].Code), protocol.BadCommand)
 	checkEqual(t, "level after an edge's command", r.Level(), 1)
 
 	for _, level := range []uint32{2, 2, 1} { // a new leader may repeat the command
 		effects = r.must(1000, fromLeader(raiseLevel(level)))
-		checkEqual(t, fmt.Sprint("result of a raise to ", level), protocol.Code(effects.Sections[0].Results[0].Code), protocol.OK)
+		checkEqual(t, fmt.Sprint("result of a raise to ", level), protocol.Code(effects.EdgeBatches[0].Results[0].Code), protocol.OK)
 		checkEqual(t, fmt.Sprint("level after a raise to ", level), r.Level(), 2)
 	}
 

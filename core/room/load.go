@@ -98,20 +98,20 @@ func (l loader) scan(prefix byte, visit func(key, content []byte) error) error {
 	})
 }
 
-func (l loader) policies(k, v []byte) bool  { return l.s.policies.Load(k, v) }
-func (l loader) lane(k, v []byte) bool      { return l.s.lanes.Load(k, v) }
-func (l loader) suspended(k, v []byte) bool { return l.s.lanes.LoadSuspended(k, v) }
-func (l loader) sanction(k, v []byte) bool  { return l.s.sanctions.Load(k, v) }
-func (l loader) slowMode(k, v []byte) bool  { return l.s.sanctions.LoadSlowMode(k, v) }
-func (l loader) patterns(k, v []byte) bool  { return l.s.sanctions.LoadPatterns(k, v) }
-func (l loader) cooldown(k, v []byte) bool  { return l.s.cooldowns.Load(k, v) }
-func (l loader) audit(k, v []byte) bool     { return l.s.audit.Load(k, v) }
-func (l loader) numbers(k, v []byte) bool   { return l.s.outbox.LoadNumbers(k, v) }
-func (l loader) webhooks(k, v []byte) bool  { return l.s.outbox.LoadWebhooks(k, v) }
-func (l loader) cursors(k, v []byte) bool   { return l.s.outbox.LoadCursors(k, v) }
-func (l loader) erasure(k, v []byte) bool   { return l.s.outbox.LoadErasure(k, v) }
-func (l loader) reacted(k, v []byte) bool   { return l.s.reactions.Load(k, v) }
-func (l loader) reshard(k, v []byte) bool   { return l.s.resharder.load(k, v) }
+func (l loader) policies(k, v []byte) bool      { return l.s.policies.Load(k, v) }
+func (l loader) lane(k, v []byte) bool          { return l.s.lanes.Load(k, v) }
+func (l loader) suspended(k, v []byte) bool     { return l.s.lanes.LoadSuspended(k, v) }
+func (l loader) sanction(k, v []byte) bool      { return l.s.sanctions.Load(k, v) }
+func (l loader) slowMode(k, v []byte) bool      { return l.s.sanctions.LoadSlowMode(k, v) }
+func (l loader) patterns(k, v []byte) bool      { return l.s.sanctions.LoadPatterns(k, v) }
+func (l loader) cooldown(k, v []byte) bool      { return l.s.cooldowns.Load(k, v) }
+func (l loader) audit(k, v []byte) bool         { return l.s.audit.Load(k, v) }
+func (l loader) numbers(k, v []byte) bool       { return l.s.outbox.LoadNumbers(k, v) }
+func (l loader) webhooks(k, v []byte) bool      { return l.s.outbox.LoadWebhooks(k, v) }
+func (l loader) cursors(k, v []byte) bool       { return l.s.outbox.LoadCursors(k, v) }
+func (l loader) erasure(k, v []byte) bool       { return l.s.outbox.LoadErasure(k, v) }
+func (l loader) reacted(k, v []byte) bool       { return l.s.reactions.Load(k, v) }
+func (l loader) splitDecision(k, v []byte) bool { return l.s.splitter.load(k, v) }
 
 func (l loader) clock(prefix byte) error {
 	return l.scan(prefix, func(k, v []byte) error { return loadClock(l.s.tx, k, v) })

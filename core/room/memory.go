@@ -27,7 +27,7 @@ func (s *Shard) Memory() (rooms, keys int64) {
 	return int64(s.Len())*roomBytes + int64(outlines), int64(windows)
 }
 
-// AppendShortage marks the commands for AppendSection, so that the shard refuses what there is no memory for. It needs
+// AppendShortage marks the commands for AppendEdgeBatch, so that the shard refuses what there is no memory for. It needs
 // rpc.LevelMemory, and does not change the bytes of commands.
 //
 // Memory differs between replicas, so the state machine cannot look at it. The leader does, and writes the outcome into

@@ -26,10 +26,10 @@ func TestPublishRejectsMarkInBody(t *testing.T) {
 		}}}))
 	}
 	e := r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, commands...))
-	if n := len(e.Sections[0].Results); n != len(commands) {
+	if n := len(e.EdgeBatches[0].Results); n != len(commands) {
 		t.Fatalf("%d results for %d commands", n, len(commands))
 	}
-	for i, res := range e.Sections[0].Results[1:] {
+	for i, res := range e.EdgeBatches[0].Results[1:] {
 		if protocol.Code(res.Code) != protocol.BadCommand {
 			t.Errorf("body %x: %v", bodies[i], res)
 		}
@@ -170,7 +170,7 @@ func TestSanctionLimitDependsOnLevel(t *testing.T) {
 	r := newReplica()
 	ban := func(i int) protocol.Code {
 		e := r.must(1000, fromLeader(moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "ban", User: fmt.Sprint("u", i)})))
-		return protocol.Code(e.Sections[0].Results[0].Code)
+		return protocol.Code(e.EdgeBatches[0].Results[0].Code)
 	}
 	for i := range 4096 {
 		ban(i)

@@ -64,9 +64,9 @@ func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *modera
 }
 
 // apply applies an encoded rpc.Moderate command. maxRank is the highest rank that its sender may claim. The command is
-// fenced if the sender's routes (m.Cut) are older than lastReshard. A repeated command is harmless: a mute starts again,
+// fenced if the sender's routes (m.Cut) are older than lastSplit. A repeated command is harmless: a mute starts again,
 // and everything else has no further effect.
-func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, res *rpc.Result) protocol.Code {
+func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastSplit uint64, res *rpc.Result) protocol.Code {
 	m := &rpc.Moderate{}
 	if proto.Unmarshal(body, m) != nil {
 		return protocol.BadCommand
@@ -77,7 +77,7 @@ func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, r
 	if !validNames || !mod.mayUse(maxRank, m.Rank) {
 		return protocol.BadCommand
 	}
-	if m.Cut < lastReshard {
+	if m.Cut < lastSplit {
 		return protocol.Fenced
 	}
 
@@ -118,7 +118,7 @@ func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, r
 		code = handler.apply(m, res)
 	}
 	if code == protocol.OK && res.TimeMs == 0 {
-		res.TimeMs = mod.tx.Day()
+		res.TimeMs = mod.tx.WallTimeMS()
 	}
 	return code
 }

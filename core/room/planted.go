@@ -13,5 +13,5 @@ import "os"
 // reuse-seq violates the guarantee that a seq has only one message (C1), and therefore also that no acknowledged
 // message is lost (C4). A loaded room loses its newest block, and assigns the same seqs to the next messages.
 //
-// moved-looks-dropped: a shard does not tell readers with older routes that a reshard has taken rooms from it.
+// moved-looks-dropped: a shard does not tell readers with older routes that a split has taken rooms from it.
 var plantDropped = os.Getenv("BARRAGE_PLANT") == "moved-looks-dropped"

@@ -39,11 +39,11 @@ func TestPlantedBugsAreThere(t *testing.T) {
 				}
 				commands = append(commands, b)
 			}
-			effects, err := s.Apply(index, AppendEntry(nil, 1000, AppendSection(nil, 7, index, 1, rpc.PackCommands(commands...))), store)
+			effects, err := s.Apply(index, AppendEntry(nil, 1000, AppendEdgeBatch(nil, 7, index, 1, rpc.PackCommands(commands...))), store)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return effects.(*Effects).Sections[0].Results[1].Seq
+			return effects.(*Effects).EdgeBatches[0].Results[1].Seq
 		}
 		for n := 1; n <= 3; n++ {
 			publish(n)

@@ -121,8 +121,8 @@ func (o *observer) moderate(e *room.Effects, edge bool, m *rpc.Moderate, r *rpc.
 		}
 		x := &rpc.Sanction{User: m.User, Action: m.Action, Rank: m.Rank, Actor: m.Actor, Reason: m.Reason}
 		if m.DurationMs != 0 {
-			x.UntilMs = o.today + int64(m.DurationMs)
-			if o.today != e.Time {
+			x.UntilMs = o.wallMS + int64(m.DurationMs)
+			if o.wallMS != e.Time {
 				x.OverMs = e.Time + int64(m.DurationMs)
 			}
 		}
@@ -149,7 +149,7 @@ func (o *observer) purge(m *rpc.Moderate, r *rpc.Result, appended map[string]uin
 			return fmt.Errorf("with head %d, %v was answered as already done: %v", head, m, r)
 		}
 	case code == protocol.OK:
-		if by != 0 && by == head || r.Seq != head+1 || r.TimeMs != o.today {
+		if by != 0 && by == head || r.Seq != head+1 || r.TimeMs != o.wallMS {
 			return fmt.Errorf("with head %d, %v was answered %v", head, m, r)
 		}
 		clicked, self := place{at, m.Seq}, r.Seq
@@ -183,7 +183,7 @@ func (o *observer) retract(m *rpc.Moderate, r *rpc.Result, appended map[string]u
 			return fmt.Errorf("%v was answered as already retracted: %v", target, r)
 		}
 	case code == protocol.OK:
-		if known || m.Seq == 0 || m.Seq > head || o.marks[target].Retracts != 0 || r.Seq != head+1 || r.TimeMs != o.today {
+		if known || m.Seq == 0 || m.Seq > head || o.marks[target].Retracts != 0 || r.Seq != head+1 || r.TimeMs != o.wallMS {
 			return fmt.Errorf("%v must not be retracted, or its result is wrong: %v", target, r)
 		}
 		appended[at]++

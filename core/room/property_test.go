@@ -81,10 +81,10 @@ func TestRandomLogs(t *testing.T) {
 					store.DeleteRange([]byte{'z'}, []byte{'z' + 1})
 				}
 				if key := before.Diff(after); key != nil {
-					t.Fatalf("entry %d: refused sections changed %q", n, key)
+					t.Fatalf("entry %d: refused batches changed %q", n, key)
 				}
 			}
-			o.today = ea.Time - g.behind
+			o.wallMS = ea.Time - g.behind
 			if err := o.see(ea, g.sent); err != nil {
 				t.Fatalf("entry %d: %v\n%s", n, err, describe(ea))
 			}
@@ -135,7 +135,7 @@ func TestDeferredWrites(t *testing.T) {
 }
 
 func allReset(e *room.Effects) bool {
-	return !slices.ContainsFunc(e.Sections, func(s room.SectionResult) bool { return s.Reset == protocol.OK })
+	return !slices.ContainsFunc(e.EdgeBatches, func(s room.EdgeBatchResult) bool { return s.Reset == protocol.OK })
 }
 
 // generator creates entries that are similar to those of real edges. The edges number their commands, start new
@@ -148,8 +148,8 @@ type generator struct {
 	hooked    bool // the test sets the webhooks
 	lanes     map[uint64]*laneModel
 	published []sentCommand
-	sent      [][]sentCommand // of the entry, by section
-	behind    int64           // by how much the time of day in the entries is behind time
+	sent      [][]sentCommand // of the entry, by edge batch
+	behind    int64           // by how much the wall-clock time in the entries is behind time
 }
 
 type laneModel struct{ generation, next uint64 }
@@ -178,14 +178,14 @@ func (g *generator) entry() []byte {
 		passes = passes[:5]
 	}
 	g.time += rapid.SampledFrom(passes).Draw(g.t, "passes")
-	var sections []byte
+	var batches []byte
 	g.sent = nil
-	for range rapid.IntRange(0, 3).Draw(g.t, "sections") {
+	for range rapid.IntRange(0, 3).Draw(g.t, "batches") {
 		edge := uint64(rapid.IntRange(0, 4).Draw(g.t, "edge"))
 		if edge == 0 {
 			c, s := g.leaderCommand()
 			g.sent = append(g.sent, []sentCommand{s})
-			sections = append(sections, fromLeader(c)...)
+			batches = append(batches, fromLeader(c)...)
 			continue
 		}
 		l := g.lanes[edge]
@@ -212,21 +212,21 @@ func (g *generator) entry() []byte {
 			c, s := g.command()
 			commands, sent = append(commands, c), append(sent, s)
 		}
-		sections = append(sections, fromEdge(laneAt{edge: edge, generation: generation, first: first}, commands...)...)
+		batches = append(batches, fromEdge(laneAt{edge: edge, generation: generation, first: first}, commands...)...)
 		g.sent = append(g.sent, sent)
 	}
-	return room.AppendEntry(nil, g.time, append(g.day(), sections...))
+	return room.AppendEntry(nil, g.time, append(g.wallTime(), batches...))
 }
 
-// day returns the time of day that most entries contain. It sometimes jumps forward or back.
-func (g *generator) day() []byte {
+// wallTime returns the wall-clock time that most entries contain. It sometimes jumps forward or back.
+func (g *generator) wallTime() []byte {
 	const jump = 90_000_000
 	behind := rapid.SampledFrom([]int64{g.behind, g.behind, g.behind, 0, 7, -7, 500, -jump}).Draw(g.t, "behind")
 	if g.time-behind <= 0 || behind == g.behind && rapid.IntRange(0, 3).Draw(g.t, "silent") == 0 {
 		return nil
 	}
 	g.behind = behind
-	return day(g.time - behind)
+	return wallTime(g.time - behind)
 }
 
 func (g *generator) command() ([]byte, sentCommand) {
@@ -370,9 +370,9 @@ func (g *generator) leaderDuty() []byte {
 	}
 }
 
-// learn updates the lanes from the results, so that most sections continue their lane.
+// learn updates the lanes from the results, so that most edge batches continue their lane.
 func (g *generator) learn(e *room.Effects) {
-	for _, s := range e.Sections {
+	for _, s := range e.EdgeBatches {
 		l := g.lanes[s.Edge]
 		switch {
 		case s.Edge == 0:
@@ -386,37 +386,37 @@ func (g *generator) learn(e *room.Effects) {
 
 // observer checks the effects against the guarantees, without knowledge of the implementation.
 type observer struct {
-	heads map[string]uint64    // by room@epoch
-	live  map[string]string    // room → room@epoch
-	keys  map[string]published // by room@epoch, user, key
-	held  map[uint64]map[string]bool
-	log   map[string][]string // room@epoch → records in order
-	today int64               // the entry's time of day
+	heads     map[string]uint64    // by room@epoch
+	live      map[string]string    // room → room@epoch
+	keys      map[string]published // by room@epoch, user, key
+	suspended map[uint64]map[string]bool
+	log       map[string][]string // room@epoch → records in order
+	wallMS    int64               // the entry's wall-clock time
 	moderated
 	pauses cooldownModel
 }
 
 type published struct {
-	seq       uint64
-	time, day int64
-	body      string
-	masked    bool
+	seq          uint64
+	time, wallMS int64
+	body         string
+	masked       bool
 }
 
 func newObserver() *observer {
 	return &observer{
 		heads: map[string]uint64{}, live: map[string]string{}, keys: map[string]published{},
-		held: map[uint64]map[string]bool{}, log: map[string][]string{}, moderated: newModerated(), pauses: cooldownModel{},
+		suspended: map[uint64]map[string]bool{}, log: map[string][]string{}, moderated: newModerated(), pauses: cooldownModel{},
 	}
 }
 
 func (o *observer) see(e *room.Effects, sent [][]sentCommand) error {
 	appended := map[string]uint64{} // number of results for new messages
 	o.pauses.expire(e.Time)
-	for i, s := range e.Sections {
+	for i, s := range e.EdgeBatches {
 		if s.Reset != protocol.OK {
 			if s.Results != nil {
-				return fmt.Errorf("a reset section has results")
+				return fmt.Errorf("a reset batch has results")
 			}
 			continue
 		}
@@ -424,11 +424,11 @@ func (o *observer) see(e *room.Effects, sent [][]sentCommand) error {
 			return fmt.Errorf("%d results for %d commands", len(s.Results), len(sent[i]))
 		}
 		if s.First == 1 && s.Edge != 0 {
-			o.held[s.Edge] = map[string]bool{}
+			o.suspended[s.Edge] = map[string]bool{}
 		}
 		for j, c := range sent[i] {
 			for _, r := range c.releases {
-				delete(o.held[s.Edge], r)
+				delete(o.suspended[s.Edge], r)
 			}
 			if c.patterns.GetVersion() > o.patterns.GetVersion() {
 				o.patterns = c.patterns
@@ -460,7 +460,7 @@ func (o *observer) see(e *room.Effects, sent [][]sentCommand) error {
 		}
 		next := b.First
 		err := protocol.ForEachRecord(b.Records, func(seq uint64, timeMS int64, record []byte) bool {
-			if seq != next || timeMS != o.today {
+			if seq != next || timeMS != o.wallMS {
 				next = 0
 				return false
 			}
@@ -482,7 +482,7 @@ func (o *observer) see(e *room.Effects, sent [][]sentCommand) error {
 	if len(seen) != len(appended) {
 		return fmt.Errorf("there are blocks of %d rooms, but publishes to %d rooms were answered", len(seen), len(appended))
 	}
-	for _, g := range e.Gone {
+	for _, g := range e.DroppedRooms {
 		if seen[g.Room] {
 			return fmt.Errorf("room %s was dropped in an entry that has a block for it", g.Room)
 		}
@@ -505,7 +505,7 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 			return fmt.Errorf("%+v at level %d: %v", c, o.level, r)
 		}
 	case known && before.body == c.body:
-		if code != protocol.OK || !r.Duplicate || r.Masked != before.masked || r.Seq != before.seq || r.TimeMs != before.day {
+		if code != protocol.OK || !r.Duplicate || r.Masked != before.masked || r.Seq != before.seq || r.TimeMs != before.wallMS {
 			return fmt.Errorf("retry of %s: %v, want seq %d", id, r, before.seq)
 		}
 	case known:
@@ -520,7 +520,7 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 		if code != o.sanctioned(c.room, c.user, c.rank, e.Time) || r.Seq != 0 || sanction.Refusal(r.Sanction) != code || r.Sanction.GetUser() != c.user {
 			return fmt.Errorf("%s with rank %d: %v, but the sanctions are %v", id, c.rank, r, o.sanctions)
 		}
-	case o.held[edge][c.room] || o.held[edge][who]:
+	case o.suspended[edge][c.room] || o.suspended[edge][who]:
 		if code != protocol.OutOfOrder {
 			return fmt.Errorf("%s follows a publish that was refused: %v", id, r)
 		}
@@ -528,14 +528,14 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 		if code != protocol.SlowMode || r.RetryAfterMs != uint64(wait) {
 			return fmt.Errorf("%s comes %d ms too early: %v", id, wait, r)
 		}
-		o.held[edge][who] = true
+		o.suspended[edge][who] = true
 	case code == protocol.OK:
 		if r.Duplicate {
 			return fmt.Errorf("%s was never published: %v", id, r)
 		}
 		o.pauses.begin(who, pause, e.Time)
 		appended[at]++
-		if want := o.heads[at] + appended[at]; r.Seq != want || r.TimeMs != o.today {
+		if want := o.heads[at] + appended[at]; r.Seq != want || r.TimeMs != o.wallMS {
 			return fmt.Errorf("%s: %v, want seq %d", id, r, want)
 		}
 		o.keys[id] = published{r.Seq, e.Time, r.TimeMs, c.body, c.masked}
@@ -545,7 +545,7 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 			o.marks[place{at, r.Seq}] = protocol.RecordMark{Moderator: true}
 		}
 	case code.Temporary() && code != protocol.SlowMode && code != protocol.OutOfOrder:
-		o.held[edge][c.room] = true
+		o.suspended[edge][c.room] = true
 	default:
 		return fmt.Errorf("%s: %v", id, r)
 	}

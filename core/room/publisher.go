@@ -177,7 +177,7 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 	}
 
 	res.Seq = pb.append(r, p, key, sentHash)
-	res.TimeMs = pb.tx.Day()
+	res.TimeMs = pb.tx.WallTimeMS()
 	r.authors.Observe(pb.tx, p)
 	if hasPosition {
 		pb.tracks.Add(&r.log, p)
@@ -300,7 +300,7 @@ func (pb *publisher) retryLater(l *lanes.Lane, p *rpc.PublishView, code protocol
 	return code
 }
 
-// suspend holds up the later publishes of a refused publish's sender. If the edge has not named the sender, it holds up
+// suspend blocks the later publishes of a refused publish's sender. If the edge has not named the sender, it blocks
 // all that the wider key stands for.
 func (pb *publisher) suspend(l *lanes.Lane, p *rpc.PublishView, widerKey string) {
 	if p.Sender == 0 {

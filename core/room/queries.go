@@ -12,8 +12,9 @@ import (
 // Time returns the shard's time, in Unix milliseconds. It never goes back, and decides when things expire.
 func (s *Shard) Time() int64 { return s.tx.Time }
 
-// Day returns the leader's wall-clock time at the last entry, in Unix milliseconds. Users see this time. It may go back.
-func (s *Shard) Day() int64 { return s.tx.Day() }
+// WallTimeMS returns the leader's wall-clock time at the last entry, in Unix milliseconds. Users see this time. It may
+// go back.
+func (s *Shard) WallTimeMS() int64 { return s.tx.WallTimeMS() }
 
 // Len returns the number of rooms.
 func (s *Shard) Len() int { return len(s.rooms.byName) }
@@ -110,21 +111,21 @@ func (s *Shard) EventTail(queue uint32, after uint64) outbox.Tail { return s.out
 // Replays returns how often a replay has moved a webhook's cursors back.
 func (s *Shard) Replays(webhook string) uint64 { return s.outbox.Replays(webhook) }
 
-// Replayed returns the newest record of a queue that a webhook has ever acknowledged, even before a replay.
-func (s *Shard) Replayed(webhook string, queue uint32) uint64 {
-	return s.outbox.Replayed(webhook, queue)
+// HighestAcknowledged returns the newest record of a queue that a webhook has ever acknowledged, even before a replay.
+func (s *Shard) HighestAcknowledged(webhook string, queue uint32) uint64 {
+	return s.outbox.HighestAcknowledged(webhook, queue)
 }
 
-// LastReshard returns the id of the last reshard that the shard has carried out, or 0. A new shard begins with the id of the
+// LastSplit returns the id of the last split that the shard has carried out, or 0. A new shard begins with the id of the
 // split that made it.
-func (s *Shard) LastReshard() uint64 { return s.resharder.lastID }
+func (s *Shard) LastSplit() uint64 { return s.splitter.lastID }
 
-// ReshardedSince reports whether the shard has carried out a newer reshard than a reader's routes have. Then a room that it lacks
+// SplitSince reports whether the shard has carried out a newer split than a reader's routes have. Then a room that it lacks
 // may have moved.
-func (s *Shard) ReshardedSince(reshard uint64) bool {
+func (s *Shard) SplitSince(split uint64) bool {
 	// plantDropped is a deliberate bug for tests. It is false in normal builds.
-	return s.resharder.lastID > reshard && !plantDropped
+	return s.splitter.lastID > split && !plantDropped
 }
 
-// Decision returns the command that has decided the newest reshard, or nil. It is shared and never changed.
-func (s *Shard) Decision() *rpc.CutShard { return s.resharder.decided }
+// Decision returns the command that has decided the newest split, or nil. It is shared and never changed.
+func (s *Shard) Decision() *rpc.CutShard { return s.splitter.decided }

@@ -43,7 +43,7 @@ type registry struct {
 	reactions *reactions.Counter
 
 	limit    int          // MaxRooms, except in tests
-	shortage rpc.Shortage // of the current section
+	shortage rpc.Shortage // of the current edge batch
 	byName   map[string]*room
 	peak     shrink.Peak // of byName
 	order    names
@@ -79,8 +79,9 @@ func (g *registry) mayCreate(name string) bool {
 	return g.hasSpace(1) && !g.lacksMemory(rpc.Shortage_SHORTAGE_ROOMS, name)
 }
 
-// lacksMemory reports whether the current section's shortage is at least the given one, and applies to a room. It does not
-// stop moderation feeds, nor canaries: each rollout has a new room for them, and it may be the rollout that brings more memory.
+// lacksMemory reports whether the current edge batch's shortage is at least the given one, and applies to a room. It
+// does not stop moderation feeds, nor canaries: each rollout has a new room for them, and it may be the rollout that
+// brings more memory.
 func (g *registry) lacksMemory(shortage rpc.Shortage, name string) bool {
 	return g.shortage >= shortage && !protocol.IsFeed(name) && !experience.IsCanaryRoom(name)
 }
@@ -228,7 +229,7 @@ func (g *registry) endEntry(e *Effects) {
 
 		if now > r.idleUntil() {
 			g.drop(r)
-			e.Gone = append(e.Gone, Gone{Room: r.log.Name(), Epoch: r.log.Epoch()})
+			e.DroppedRooms = append(e.DroppedRooms, DroppedRoom{Room: r.log.Name(), Epoch: r.log.Epoch()})
 			continue
 		}
 

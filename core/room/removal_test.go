@@ -129,18 +129,18 @@ func TestAuthorIsFoundBeforeItsBlockIsStored(t *testing.T) {
 	}
 	retract := moderate(&rpc.Moderate{Room: "live", Actor: "mia", Rank: 1, Action: protocol.Retract, Seq: 2})
 	var got []protocol.Code
-	for i, sec := range [][]byte{
+	for i, batch := range [][]byte{
 		fromLeader(raiseLevel(rpc.Level)),
 		fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 1000), publish("live", "ann", "a", "hi")),
 		fromEdge(laneAt{edge: 1, generation: 1, first: 3}, publishWithRank("olga", "a", rpc.Rank_OWNER, false), retract),
 		fromEdge(laneAt{edge: 1, generation: 1, first: 5}, publish("live", "ann", "b", "hi")),
 		fromEdge(laneAt{edge: 1, generation: 1, first: 6}, retract),
 	} {
-		e, err := shard.ApplyDeferred(uint64(i+1), room.AppendEntry(nil, 1000, sec), store)
+		e, err := shard.ApplyDeferred(uint64(i+1), room.AppendEntry(nil, 1000, batch), store)
 		if err != nil {
 			t.Fatal(err)
 		}
-		results := e.(*room.Effects).Sections[0].Results
+		results := e.(*room.Effects).EdgeBatches[0].Results
 		got = append(got, protocol.Code(results[len(results)-1].Code))
 	}
 	if want := []protocol.Code{protocol.OK, protocol.OK, protocol.Forbidden, protocol.OK, protocol.Forbidden}; !slices.Equal(got, want) {

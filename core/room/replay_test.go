@@ -33,7 +33,7 @@ func (r *replica) sayAt(now int64, name, text string) *room.Effects {
 	return r.must(now, fromEdge(laneAt{edge: 1, generation: r.index, first: 1}, lease("e", 5000), publish(name, "u", fmt.Sprint(r.index), text)))
 }
 
-// receipt returns the entry's section which says that the webhook w has received a room's queue.
+// receipt returns the entry's batch which says that the webhook w has received a room's queue.
 func (r *replica) receipt(t *testing.T, name string) []byte {
 	t.Helper()
 	queue := room.QueueOf(name)
@@ -80,14 +80,14 @@ func TestReplayBringsTheSameEvents(t *testing.T) {
 			t.Fatalf("%s: before the replay: %s", c.name, got)
 		}
 		r.reload(t)
-		res := r.must(c.now, fromLeader(replayLast("w", c.last))).Sections[0].Results[0]
+		res := r.must(c.now, fromLeader(replayLast("w", c.last))).EdgeBatches[0].Results[0]
 		r.reload(t)
 		r.must(c.now, receipt, fromLeader(replayLast("w", 1))) // neither a late cursor nor a shorter replay undoes it
 		if got, want := r.events("w"), strings.Join(events[c.from:], ""); got != want || res.TimeMs != c.since || (res.Seq == 1) != c.complete {
 			t.Errorf("%s: %v\ngot  %s\nwant %s", c.name, res, got, want)
 		}
 	}
-	if res := r.must(0, fromLeader(replayLast("other", 1))).Sections[0].Results[0]; protocol.Code(res.Code) != protocol.NotFound {
+	if res := r.must(0, fromLeader(replayLast("other", 1))).EdgeBatches[0].Results[0]; protocol.Code(res.Code) != protocol.NotFound {
 		t.Errorf("an unknown webhook: %v", res)
 	}
 	if room.Known(replayLast("w", 1)) {
@@ -107,7 +107,7 @@ func TestDeliveredEventsDoNotDisplaceOthers(t *testing.T) {
 	if got := r.events("w"); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if res := r.must(4000, fromLeader(replayLast("w", 1500))).Sections[0].Results[0]; res.Seq == 1 {
+	if res := r.must(4000, fromLeader(replayLast("w", 1500))).EdgeBatches[0].Results[0]; res.Seq == 1 {
 		t.Errorf("more than the limit was kept: %v", res)
 	}
 }
@@ -186,7 +186,7 @@ func TestReplayIsIncompleteBeforeAWiderFilter(t *testing.T) {
 	r.must(20_000, fromLeader(raiseLevel(3), webhooks(2, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}, ReplayMs: hourMS})))
 	r.must(30_000, fromLeader(webhooks(3, &rpc.Webhook{Name: "w", Events: eventsOfLevel2, ReplayMs: hourMS})))
 	r.reload(t)
-	res := r.must(40_000, fromLeader(replayLast("w", 35_000))).Sections[0].Results[0]
+	res := r.must(40_000, fromLeader(replayLast("w", 35_000))).EdgeBatches[0].Results[0]
 	if got := r.events("w"); got != want || res.TimeMs != 30_000 || res.Seq == 1 {
 		t.Errorf("%v\ngot  %s\nwant %s", res, got, want)
 	}

@@ -27,13 +27,13 @@ type Restore struct {
 	OldIndex uint64 // of the history; 0: there is none
 	// NewerSettings says that the settings come from AddSetting, and not with the history.
 	NewerSettings bool
-	// LastReshard is the newest reshard of the routes that has made the shard or taken names from it; nil: none.
-	LastReshard *rpc.Cut
+	// LastSplit is the newest split of the routes that has made the shard or taken names from it; nil: none.
+	LastSplit *rpc.Cut
 	// Control is the state of the running cluster that the shard will join; nil if the whole cluster is restored.
 	Control *rpc.ControlState
 	// Policies are those of the restored cluster. They replace an older copy in the shard.
 	Policies *rpc.Policies
-	// ResumeMS is the time of day at which the shard resumes. If it is before the history's, no time passes.
+	// ResumeMS is the wall-clock time at which the shard resumes. If it is before the history's, no time passes.
 	ResumeMS int64
 
 	// Tables are the shard's copies of control's tables. Finish sets them.
@@ -61,7 +61,7 @@ func (rs *Restore) AddHistory(key, value []byte) error {
 		return err
 	}
 
-	replacedLater := rs.NewerSettings && setting.has(key) || key[0] == keyspace.Reshard
+	replacedLater := rs.NewerSettings && setting.has(key) || key[0] == keyspace.Split
 	if replacedLater {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (rs *Restore) noteRetraction(key, value []byte) error {
 // An erasure without a time covers all messages.
 func (rs *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion) error {
 	rs.shard = New(rs.ID)
-	if err := rs.resetReshard(); err != nil {
+	if err := rs.resetSplit(); err != nil {
 		return err
 	}
 	if err := rs.shard.Verify(rs.Store); err != nil {
@@ -165,16 +165,16 @@ func (rs *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion
 	return rs.resume()
 }
 
-// resetReshard replaces the old decision, which may be about a reshard whose id the new cluster will use again.
-func (rs *Restore) resetReshard() error {
-	if rs.LastReshard == nil {
+// resetSplit replaces the old decision, which may be about a split whose id the new cluster will use again.
+func (rs *Restore) resetSplit() error {
+	if rs.LastSplit == nil {
 		return nil
 	}
-	decided, err := proto.Marshal(&rpc.CutShard{Cut: rs.LastReshard})
+	decided, err := proto.Marshal(&rpc.CutShard{Cut: rs.LastSplit})
 	if err != nil {
 		return err
 	}
-	storeReshard(rs.Store, rs.LastReshard.GetId(), decided)
+	storeSplit(rs.Store, rs.LastSplit.GetId(), decided)
 	return rs.Store.Commit()
 }
 
@@ -252,7 +252,7 @@ func (rs *Restore) applyRemovals() error {
 
 		m.Actor = txn.RestoreActor
 		m.Rank = uint32(rpc.Rank_OPERATOR)
-		m.Cut = rs.shard.LastReshard()
+		m.Cut = rs.shard.LastSplit()
 		res, err := rs.apply(wait, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
 		switch code := protocol.Code(res.GetCode()); {
 		case err != nil:
@@ -296,12 +296,12 @@ func (rs *Restore) erase(erasures []*rpc.Erasure) error {
 		byUser[e.User] = append(byUser[e.User], e)
 
 		// Webhook events are kept for at most MaxEventAgeMS, so none of them is from before an older erasure.
-		eventsMayHaveName := s.outbox.Enabled() && (e.TimeMs == 0 || e.TimeMs >= s.tx.Day()-int64(rpc.MaxEventAgeMS))
+		eventsMayHaveName := s.outbox.Enabled() && (e.TimeMs == 0 || e.TimeMs >= s.tx.WallTimeMS()-int64(rpc.MaxEventAgeMS))
 		if s.tx.Level < rpc.LevelEraseName || !eventsMayHaveName && !s.moderator.deleter.hasCopiesBefore(e) {
 			continue
 		}
 
-		res, err := rs.apply(0 /* afterMS */, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastReshard()}}})
+		res, err := rs.apply(0 /* afterMS */, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastSplit()}}})
 		if code := protocol.Code(res.GetCode()); err != nil || code != protocol.OK {
 			return cmp.Or(err, fmt.Errorf("erase the name of user %q in events: %s", e.User, code))
 		}
@@ -342,10 +342,10 @@ func (rs *Restore) apply(afterMS uint64, cmd *rpc.Command) (*rpc.Result, error) 
 		return nil, err
 	}
 
-	entry := AppendEntry(nil, rs.shard.Time()+int64(afterMS), AppendSection(nil, 0, 0, 1, rpc.PackCommands(encoded)))
+	entry := AppendEntry(nil, rs.shard.Time()+int64(afterMS), AppendEdgeBatch(nil, 0, 0, 1, rpc.PackCommands(encoded)))
 	effects, err := rs.shard.Apply(rs.Index, entry, rs.Store)
 	if err != nil {
 		return nil, err
 	}
-	return effects.(*Effects).Sections[0].Results[0], rs.Store.Commit()
+	return effects.(*Effects).EdgeBatches[0].Results[0], rs.Store.Commit()
 }

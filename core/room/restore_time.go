@@ -37,7 +37,7 @@ func (rs *Restore) resume() error {
 
 	tx := rs.shard.tx
 	tx.Batch = rs.Store
-	if resumeAt := rs.clock.Clock.LogTime(rs.ResumeMS); resumeAt > tx.Time {
+	if resumeAt := rs.clock.Clock.LogTimeMS(rs.ResumeMS); resumeAt > tx.Time {
 		tx.Time = resumeAt
 		storeClock(tx, rs.Store)
 	}

@@ -61,7 +61,7 @@ func (h *restrictor) imposeAtLeast(m *rpc.Moderate, res *rpc.Result) protocol.Co
 		}
 	}
 
-	res.Sanction = longer.WithCurrentEnd(h.tx.Day() - h.tx.Time)
+	res.Sanction = longer.WithCurrentEnd(h.tx.WallTimeMS() - h.tx.Time)
 	return protocol.OK
 }
 
@@ -105,7 +105,7 @@ func (h *restrictor) imposeAndPurge(impose applyFunc, m *rpc.Moderate, res *rpc.
 	}
 	code := h.retractor.purge(m, res)
 	if res.Duplicate { // the sanction begins now, not with the earlier purge
-		res.TimeMs = h.tx.Day()
+		res.TimeMs = h.tx.WallTimeMS()
 	}
 	return code
 }

@@ -169,10 +169,10 @@ func TestQueuesAndSettingsDoNotDependOnEntriesOrRestarts(t *testing.T) {
 			}
 			commands := rapid.SliceOfN(rapid.Custom(reviewCommand), 1, 12).Draw(rt, "commands")
 			packed.SetReviewLimits(3, 2)
-			for i, res := range packed.must(packed.now, fromLeader(commands...)).Sections[0].Results {
+			for i, res := range packed.must(packed.now, fromLeader(commands...)).EdgeBatches[0].Results {
 				single.restart()
 				single.SetReviewLimits(3, 2)
-				if got := single.must(single.now, fromLeader(commands[i])).Sections[0].Results[0]; got.Code != res.Code {
+				if got := single.must(single.now, fromLeader(commands[i])).EdgeBatches[0].Results[0]; got.Code != res.Code {
 					rt.Fatalf("command %d: %s alone, %s with the others", i, protocol.Code(got.Code), protocol.Code(res.Code))
 				}
 			}

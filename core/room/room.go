@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A room holds the in-memory state of one room: its messages, members, pending events and policy.
+// A room contains the in-memory state of one room: its messages, members, pending events and policy.
 type room struct {
 	container.Handle // in registry.timers
 
@@ -36,7 +36,7 @@ type room struct {
 	changed roomChanges
 }
 
-// roomChanges holds the new values that the current entry has set.
+// roomChanges contains the new values that the current entry has set.
 type roomChanges struct {
 	moderation        *rpc.ModerationState
 	settings          *rpc.RoomSettings
@@ -97,13 +97,13 @@ func (r *room) info(t *policy.Table) Info {
 	}
 
 	return Info{
-		View:       r.log.View(r.withSlowMode(p)),
-		Members:    r.roster.Members(),
-		CountsOnly: r.roster.CountsOnly(),
-		Moderation: r.moderation,
-		Reactions:  r.reactions,
-		Configured: r.configured,
-		Reviewed:   r.reviewed,
+		View:           r.log.View(r.withSlowMode(p)),
+		Members:        r.roster.Members(),
+		CountsOnly:     r.roster.CountsOnly(),
+		Moderation:     r.moderation,
+		Reactions:      r.reactions,
+		HasSettings:    r.configured,
+		HasReviewQueue: r.reviewed,
 	}
 }
 

@@ -56,7 +56,7 @@ func (s *site) wait(ms int64) {
 
 func (s *site) result(want protocol.Code, e *room.Effects) *rpc.Result {
 	s.t.Helper()
-	results := e.Sections[0].Results
+	results := e.EdgeBatches[0].Results
 	res := results[len(results)-1]
 	if code := protocol.Code(res.Code); code != want {
 		s.t.Fatalf("got %s, want %s", code, want)
@@ -287,7 +287,7 @@ func BenchmarkSettings(b *testing.B) {
 		n++
 		m := &rpc.Moderate{Room: "live:" + strconv.Itoa(n), Actor: "shop", Rank: uint32(rpc.Rank_BACK_END), Action: rpc.ActionConfigure, Configure: c}
 		effects, err := r.Apply(uint64(n+1), room.AppendEntry(nil, 1000, fromLeader(moderate(m))), nowhere{})
-		if err != nil || effects.(*room.Effects).Sections[0].Results[0].Code != 0 && n <= settings.MaxNames {
+		if err != nil || effects.(*room.Effects).EdgeBatches[0].Results[0].Code != 0 && n <= settings.MaxNames {
 			b.Fatal(effects, err)
 		}
 	}

@@ -41,7 +41,7 @@ type Shard struct {
 	publisher  *publisher
 	membership *membership
 	moderator  *moderator
-	resharder  *resharder
+	splitter   *splitter
 
 	afterReset func() // lets tests lower the limits of components
 }
@@ -102,7 +102,7 @@ func (s *Shard) reset(shard uint32, store machine.Reader) {
 	}
 	s.membership = &membership{tx: tx, rooms: s.rooms, outbox: s.outbox, reactions: s.reactions}
 	s.moderator = newModerator(moderation{tx: tx, nameState: byName, rooms: s.rooms, audit: s.audit}, s.publisher, s.outbox)
-	s.resharder = &resharder{tx: tx, lanes: s.lanes, owners: []roomOwner{s.rooms, s.sanctions, s.cooldowns, s.outbox, s.settings, s.reviews}}
+	s.splitter = &splitter{tx: tx, lanes: s.lanes, owners: []roomOwner{s.rooms, s.sanctions, s.cooldowns, s.outbox, s.settings, s.reviews}}
 	s.afterReset()
 }
 
@@ -131,9 +131,9 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 	tx.Clock.Update(tx.Time, wallMS)
 
 	s.expire()
-	effects := &Effects{Time: tx.Time, Sections: make([]SectionResult, len(s.decoder.sections))}
-	for i := range s.decoder.sections {
-		effects.Sections[i] = s.applySection(&s.decoder.sections[i], effects)
+	effects := &Effects{Time: tx.Time, EdgeBatches: make([]EdgeBatchResult, len(s.decoder.batches))}
+	for i := range s.decoder.batches {
+		effects.EdgeBatches[i] = s.applyEdgeBatch(&s.decoder.batches[i], effects)
 	}
 	s.endEntry(effects)
 
@@ -165,11 +165,11 @@ func (s *Shard) endEntry(e *Effects) {
 	s.logs.EndEntry()
 
 	events := s.outbox.EndEntry()
-	e.Events = events.Queues
+	e.QueuesWithEvents = events.Queues
 	e.EventsExpired = events.Expired
 	e.EventsOverflowed = events.Overflowed
-	e.Erased = events.Erased
-	e.Reshard = s.resharder.endEntry()
+	e.QueuesWithErasure = events.Erased
+	e.Split = s.splitter.endEntry()
 
 	s.publisher.endEntry()
 	clear(s.decoder.commands) // their slices refer to the payload

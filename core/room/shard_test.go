@@ -31,7 +31,7 @@ func TestEntriesOfAnotherSchemaStopTheReplica(t *testing.T) {
 		{"command", room.AppendEntry(nil, 1000, unknown), room.ErrNewer},
 		{"entry field", room.AppendEntry(nil, 1000, []byte{0x1a, 0x00}), room.ErrNewer},
 		{"checksum", damaged, room.ErrCorrupt},
-		{"cut off", sound[:3], room.ErrCorrupt},
+		{"truncated", sound[:3], room.ErrCorrupt},
 		{"empty", nil, room.ErrCorrupt},
 	} {
 		r := newReplica()
@@ -49,7 +49,7 @@ func TestSeqStaysExactInJSON(t *testing.T) {
 	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000), presence(&rpc.RoomPresence{Room: "a", Sessions: 1})))
 	r.SetHead("a", protocol.MaxSeq-1)
 	e := r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 3}, publish("a", "u", "1", "x"), publish("a", "u", "2", "x")))
-	first, second := e.Sections[0].Results[0], e.Sections[0].Results[1]
+	first, second := e.EdgeBatches[0].Results[0], e.EdgeBatches[0].Results[1]
 	if first.Seq != protocol.MaxSeq || protocol.Code(second.Code) != protocol.Overloaded {
 		t.Errorf("results %v, %v; want the last seq, then a refusal", first, second)
 	}
@@ -95,8 +95,8 @@ func TestListPagesThroughManyRooms(t *testing.T) {
 	for steps := 0; r.Len() > 0; steps++ {
 		before := r.Len()
 		e := r.must(r.Due(), fromLeader(tick()))
-		if before-r.Len() != len(e.Gone) || len(e.Gone) > 64 {
-			t.Fatalf("%d of %d rooms were dropped, but the effects name %d", before-r.Len(), before, len(e.Gone))
+		if before-r.Len() != len(e.DroppedRooms) || len(e.DroppedRooms) > 64 {
+			t.Fatalf("%d of %d rooms were dropped, but the effects name %d", before-r.Len(), before, len(e.DroppedRooms))
 		}
 		if steps > 200 {
 			t.Fatalf("%d rooms still exist at %d, and ticks began at %d", r.Len(), r.Time(), due)

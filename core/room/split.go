@@ -41,7 +41,7 @@ func (s *Shard) FinishSplit(divided machine.Reader, parent, child machine.Batch)
 func (s *Shard) LoadDivided(parent machine.Reader, child machine.Machine, ofChild machine.Reader) error {
 	var kept, moved []*room
 	for r := range s.rooms.all {
-		if s.resharder.decided.GetCut().Moves(r.log.Name()) {
+		if s.splitter.decided.GetCut().Moves(r.log.Name()) {
 			moved = append(moved, r)
 		} else {
 			kept = append(kept, r)

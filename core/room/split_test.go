@@ -24,10 +24,10 @@ import (
 
 // divided does with a shard that has applied a split what its replica does. The child goes on with the parent's indexes.
 func divided(whole *replica) (parent, child *replica, _ error) {
-	reshard := whole.Decision().Cut
-	parent, child = &replica{Shard: whole.Shard, index: whole.index}, &replica{Shard: room.New(reshard.To), index: whole.index}
+	split := whole.Decision().Cut
+	parent, child = &replica{Shard: whole.Shard, index: whole.index}, &replica{Shard: room.New(split.To), index: whole.index}
 	err := machine.All(&whole.store, func(key, value []byte) error {
-		kept, moved, err := whole.Divide(reshard, key, value)
+		kept, moved, err := whole.Divide(split, key, value)
 		if kept != nil {
 			parent.store.Set(key, kept)
 		}
@@ -78,7 +78,7 @@ func (r *replica) about(name string, exact bool) string {
 	return out.String()
 }
 
-// TestSplitChangesNothingForARoom applies a random log with a split, and the same log with a reshard that moves nothing.
+// TestSplitChangesNothingForARoom applies a random log with a split, and the same log with one that moves nothing.
 func TestSplitChangesNothingForARoom(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
@@ -94,13 +94,13 @@ func TestSplitChangesNothingForARoom(t *testing.T) {
 			g.learn(e)
 			whole.must(g.time, fromEdge(laneAt{edge: 9, generation: n + 1, first: 1}, leaseAfter(0), decoration(g, whole, n+1)))
 		}
-		cmd := reshardOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...)
+		cmd := splitOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...)
 		unsplit := &replica{Shard: room.New(1), store: *whole.store.Clone(), index: whole.index}
 		if err := unsplit.Load(&unsplit.store); err != nil {
 			t.Fatal(err)
 		}
-		unsplit.must(g.time, fromLeader(reshardCommand(reshardOf(7, false))))
-		whole.must(g.time, fromLeader(reshardCommand(cmd)))
+		unsplit.must(g.time, fromLeader(splitCommand(splitOf(7, false))))
+		whole.must(g.time, fromLeader(splitCommand(cmd)))
 		parent, child, err := divided(whole)
 		if err != nil {
 			t.Fatal(err)
@@ -131,10 +131,10 @@ func TestSplitChangesNothingForARoom(t *testing.T) {
 			if rapid.IntRange(0, 5).Draw(t, "a repeated reaction") == 0 {
 				c, sent = reactIn("a", 1), sentCommand{}
 			}
-			sec := fromEdge(laneAt{edge: rapid.SampledFrom([]uint64{1, 2, 9}).Draw(t, "edge"), generation: 1000 + n, first: 1}, leaseAfter(7), c)
+			batch := fromEdge(laneAt{edge: rapid.SampledFrom([]uint64{1, 2, 9}).Draw(t, "edge"), generation: 1000 + n, first: 1}, leaseAfter(7), c)
 			results := map[*replica]*rpc.Result{}
 			for _, r := range []*replica{unsplit, parent, child} {
-				results[r] = r.must(g.time, sec).Sections[0].Results[1]
+				results[r] = r.must(g.time, batch).EdgeBatches[0].Results[1]
 			}
 			if owner, _ := sides(sent.room); sent.publish && !proto.Equal(results[owner], results[unsplit]) {
 				t.Fatalf("a publish gives %v, and without the split %v", results[owner], results[unsplit])
@@ -178,7 +178,7 @@ func TestSplitMovesAllKeysOfRoom(t *testing.T) {
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Ban, User: "eve", Purge: true})
 	s.hold(protocol.OK, "bob", "k3", "three")
 	s.say(protocol.OK, "ann", "slowly", 0)
-	s.lead(protocol.OK, reshardCommand(reshardOf(1, true, "li*")))
+	s.lead(protocol.OK, splitCommand(splitOf(1, true, "li*")))
 	parent, _, err := divided(s.replica)
 	if err != nil {
 		t.Fatal(err)
@@ -197,9 +197,9 @@ func TestEventsKeepTheirIDsThroughSplitsAndARestore(t *testing.T) {
 	r := s.replica
 	var want []string
 	for id := range uint32(2) {
-		cmd := reshardOf(uint64(id+1), true, "live")
+		cmd := splitOf(uint64(id+1), true, "live")
 		cmd.Cut.From, cmd.Cut.To = id+1, id+2
-		r.must(s.now, fromLeader(reshardCommand(cmd)))
+		r.must(s.now, fromLeader(splitCommand(cmd)))
 		var err error
 		if _, r, err = divided(r); err != nil {
 			t.Fatal(err)

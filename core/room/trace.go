@@ -19,7 +19,7 @@ const fieldTraces = 5
 // maxTraceContext bounds a trace context, in bytes. It leaves space for longer ones of later versions.
 const maxTraceContext = 64
 
-// AppendTraces appends traces to the commands for AppendSection. It does not change the bytes of commands.
+// AppendTraces appends traces to the commands for AppendEdgeBatch. It does not change the bytes of commands.
 func AppendTraces(commands []byte, traces []*rpc.Trace) []byte {
 	commands = slices.Clip(commands)
 	for _, t := range traces {
@@ -33,21 +33,21 @@ func AppendTraces(commands []byte, traces []*rpc.Trace) []byte {
 }
 
 // trace adds one trace. An invalid one is ignored.
-func (sec *section) trace(b []byte) {
+func (batch *edgeBatch) trace(b []byte) {
 	t := &rpc.Trace{}
 	if proto.Unmarshal(b, t) == nil && len(t.GetContext()) <= maxTraceContext {
-		sec.traces = append(sec.traces, t)
+		batch.traces = append(batch.traces, t)
 	}
 }
 
 // addTrace adds the trace of command i to the room's block, if that command has appended a message. The block's readers
 // then know that the message is traced.
-func (pb *publisher) addTrace(sec *section, i int, res *rpc.Result) {
-	if sec.commands[i].op != opPublish || protocol.Code(res.GetCode()) != protocol.OK || res.GetDuplicate() {
+func (pb *publisher) addTrace(batch *edgeBatch, i int, res *rpc.Result) {
+	if batch.commands[i].op != opPublish || protocol.Code(res.GetCode()) != protocol.OK || res.GetDuplicate() {
 		return
 	}
-	for _, t := range sec.traces {
-		if t.GetOrdinal() == sec.first+uint64(i) {
+	for _, t := range batch.traces {
+		if t.GetOrdinal() == batch.first+uint64(i) {
 			pb.rooms.get(string(pb.view.Room)).log.AddTrace(&rpc.TracedMessage{Seq: res.GetSeq(), Context: t.GetContext()})
 			return
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 func traced(edge, generation, first uint64, traces []*rpc.Trace, commands ...[]byte) []byte {
-	return room.AppendSection(nil, edge, generation, first, room.AppendTraces(rpc.PackCommands(commands...), traces))
+	return room.AppendEdgeBatch(nil, edge, generation, first, room.AppendTraces(rpc.PackCommands(commands...), traces))
 }
 
 // The block shows its readers which messages are traced. The state must be the same as without traces.

@@ -386,9 +386,9 @@ func BenchmarkIdleTracks(b *testing.B) {
 	for name, comments := range map[string]int{"empty rooms": 0, "tracks": 10} {
 		b.Run(name, func(b *testing.B) {
 			s := &site{replica: newReplica(), now: 1000}
-			apply := func(sections ...[]byte) {
+			apply := func(batches ...[]byte) {
 				s.index++
-				if _, err := s.Apply(s.index, room.AppendEntry(nil, s.now, slices.Concat(sections...)), nowhere{}); err != nil {
+				if _, err := s.Apply(s.index, room.AppendEntry(nil, s.now, slices.Concat(batches...)), nowhere{}); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -23,13 +23,13 @@ var update = flag.Bool("update", false, "write the results into the transcripts"
 //
 //	at 5000                                    the leader's clock from here on
 //	lane 1 gen=1 first=1 | lease edge=e1 | publish room=a user=u key=k text=hi
-//	+ leader | tick                            a further section of the same entry
+//	+ leader | tick                            a further batch of the same entry
 //	restart                                    the shard is loaded from its store
 //	history room=a from=0 limit=10 reverse · history room=a user=u
-//	members room=a · info room=a · rooms · due · limits rooms= lanes= holds= keys=
-//	webhook version=1 name=w rooms=live:* events=member.left,… off=reason     part of a leader's section
-//	erase_name user=u rooms=*                                                 part of a leader's section
-//	delivered webhook=w queue=3 cursor=7                                      part of a leader's section
+//	members room=a · info room=a · rooms · due · limits rooms= lanes= suspensions= keys=
+//	webhook version=1 name=w rooms=live:* events=member.left,… off=reason     part of a leader's batch
+//	erase_name user=u rooms=*                                                 part of a leader's batch
+//	delivered webhook=w queue=3 cursor=7                                      part of a leader's batch
 //	events webhook=w after=0    all queues, in order of the queue · event_limit bytes=
 //	rules                                      the stored rules of purges
 //	pauses · pause_limit users=                the stored pauses of slow mode
@@ -140,7 +140,7 @@ func (p *player) run(lines []string) string {
 		p.clock, _ = strconv.ParseInt(words[1], 10, 64)
 		return ""
 	case "limits":
-		p.SetLimits(int(a.number("rooms")), int(a.number("lanes")), int(a.number("holds")), int(a.number("keys")))
+		p.SetLimits(int(a.number("rooms")), int(a.number("lanes")), int(a.number("suspensions")), int(a.number("keys")))
 		return ""
 	case "moderation_limits":
 		p.SetModerationLimits(int(a.number("sanctions")), int(a.number("all")), int(a.number("names")), int(a.number("audit")))
@@ -196,11 +196,11 @@ func (p *player) run(lines []string) string {
 		}
 		return out
 	case "lane", "leader":
-		var sections [][]byte
+		var batches [][]byte
 		for _, line := range lines {
-			sections = append(sections, p.section(line))
+			batches = append(batches, p.batch(line))
 		}
-		effects, err := p.apply(p.clock, sections...)
+		effects, err := p.apply(p.clock, batches...)
 		if err != nil {
 			return err.Error() + "\n"
 		}
@@ -237,7 +237,7 @@ func (p *player) history(a args) string {
 	return fmt.Sprintf("start=%d count=%d more=%t: %s\n", page.Start, page.Count, page.More, describeRecords(page.Records))
 }
 
-func (p *player) section(line string) []byte {
+func (p *player) batch(line string) []byte {
 	parts := strings.Split(line, " | ")
 	head := strings.Fields(parts[0])
 	var commands [][]byte
@@ -254,7 +254,7 @@ func (p *player) section(line string) []byte {
 		for _, command := range commands {
 			packed = rpc.AppendCommand(packed, command)
 		}
-		return room.AppendSection(nil, edge, a.number("gen"), a.number("first"), room.AppendShortage(packed, rpc.Shortage(shortage)))
+		return room.AppendEdgeBatch(nil, edge, a.number("gen"), a.number("first"), room.AppendShortage(packed, rpc.Shortage(shortage)))
 	}
 	return fromEdge(laneAt{edge: edge, generation: a.number("gen"), first: a.number("first")}, commands...)
 }

@@ -28,7 +28,7 @@ func split(list string) []string {
 // follow reads all events of a queue that a webhook has not received.
 func (r *replica) follow(webhook string, queue uint32) (events []*rpc.RoomEvent, err error) {
 	w, at := r.Webhook(webhook, queue)
-	retention := outbox.Retention{Replayed: r.Replayed(webhook, queue), First: func(name string) (uint64, *protocol.Error) {
+	retention := outbox.Retention{HighestAcknowledged: r.HighestAcknowledged(webhook, queue), FirstRetainedSeq: func(name string) (uint64, *protocol.Error) {
 		info, _ := r.Info(name)
 		return info.First, nil
 	}}

@@ -23,37 +23,38 @@ func NewMachine(shard uint32) machine.Machine {
 func NewCodec(shard uint32) replica.Codec {
 	if shard == ControlID {
 		return replica.Codec{
-			Frame: room.AppendEntry, Day: appendWallTime, Time: entryTime, // all shards frame their entries in the same way
+			Frame: room.AppendEntry, AppendWallTime: appendWallTime, Time: entryTime, // all shards frame their entries in the same way
 			Tick: func() []byte {
-				return ControlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_Tick{Tick: &rpc.ControlTick{}}})
+				return ControlBatch(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_Tick{Tick: &rpc.ControlTick{}}})
 			},
 		}
 	}
 	term := func(node string) []byte {
-		return LeaderSection(&rpc.Command{Op: &rpc.Command_Term{Term: &rpc.Term{Node: node}}})
+		return LeaderBatch(&rpc.Command{Op: &rpc.Command_Term{Term: &rpc.Term{Node: node}}})
 	}
 	return replica.Codec{
-		Frame: room.AppendEntry, Day: appendWallTime, Time: entryTime, Term: term,
-		Tick: func() []byte { return LeaderSection(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}}) },
+		Frame: room.AppendEntry, AppendWallTime: appendWallTime, Time: entryTime, Term: term,
+		Tick: func() []byte { return LeaderBatch(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}}) },
 	}
 }
 
-// LeaderSection makes a section with one command of the shard's own leader.
-func LeaderSection(cmd *rpc.Command) []byte {
+// LeaderBatch makes a batch with one command of the shard's own leader.
+func LeaderBatch(cmd *rpc.Command) []byte {
 	const (
 		noEdge       = 0
 		noGeneration = 0
 		firstOrdinal = 1
 	)
-	return room.AppendSection(nil, noEdge, noGeneration, firstOrdinal, rpc.PackCommands(encode(cmd)))
+	return room.AppendEdgeBatch(nil, noEdge, noGeneration, firstOrdinal, rpc.PackCommands(encode(cmd)))
 }
 
-// ControlSection encodes one command of the control shard, as field 2 of rpc.ControlEntry.
-func ControlSection(cmd *rpc.ControlCommand) []byte {
+// ControlBatch encodes one command of the control shard, as field 2 of rpc.ControlEntry.
+func ControlBatch(cmd *rpc.ControlCommand) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), encode(cmd))
 }
 
-// appendWallTime appends the leader's time of day to an entry of any shard: field 3 of rpc.Entry and of rpc.ControlEntry.
+// appendWallTime appends the leader's wall-clock time to an entry of any shard: field 3 of rpc.Entry and of
+// rpc.ControlEntry.
 func appendWallTime(dst []byte, wallMS int64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(dst, 3, protowire.VarintType), uint64(wallMS))
 }

@@ -11,8 +11,8 @@ const (
 	priorityNone = 0 // the region is being drained or is lost, the node is unknown, or the shard is to leave it
 	priorityAny  = 2 // the region is active
 	priorityHome = 4 // the region is active, and is the home of the shard's placement
-	// priorityNewVersion is added for a version that counts a shard's time itself. The first release uses the time of
-	// day, so a shard that it leads follows a clock that jumps.
+	// priorityNewVersion is added for a version that counts a shard's time itself. The first release uses the wall
+	// clock, so a shard that it leads follows a clock that jumps.
 	priorityNewVersion = 1
 )
 

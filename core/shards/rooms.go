@@ -51,7 +51,7 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 	}
 	done := make(chan outcome, 1)
 
-	shard.Submit(LeaderSection(cmd), func(i int, effects any, err error) {
+	shard.Submit(LeaderBatch(cmd), func(i int, effects any, err error) {
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):
 			done <- outcome{res: &rpc.Result{Code: uint32(protocol.NotLeader)}}
@@ -62,7 +62,7 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 		case err != nil:
 			done <- outcome{err: status.Error(codes.Aborted, err.Error())}
 		default:
-			done <- outcome{res: effects.(*room.Effects).Sections[i].Results[0]}
+			done <- outcome{res: effects.(*room.Effects).EdgeBatches[i].Results[0]}
 		}
 	})
 
@@ -74,10 +74,10 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 	}
 }
 
-// LastReshard returns the id of the last reshard that a replica has carried out. Call it after a read: if the id is
+// LastSplit returns the id of the last split that a replica has carried out. Call it after a read: if the id is
 // newer than the routes that the reader used, the room may have moved to another shard, and the read must be repeated.
-func LastReshard(shard *replica.Shard) (id uint64) {
-	ViewRooms(shard, func(rooms *room.Shard) { id = rooms.LastReshard() })
+func LastSplit(shard *replica.Shard) (id uint64) {
+	ViewRooms(shard, func(rooms *room.Shard) { id = rooms.LastSplit() })
 	return id
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// ControlID is the number of the shard that holds the cluster's own state.
+// ControlID is the number of the shard that stores the cluster's own state.
 const ControlID = 0
 
 // A Set is the shards of this node. The replicas report to it while they are being opened, so it is made first, and
@@ -59,7 +59,7 @@ func (s *Set) Get(id uint32) *replica.Shard { return s.node.Shard(id) }
 // Control returns the control shard.
 func (s *Set) Control() *replica.Shard { return s.Get(ControlID) }
 
-// RoomShard is Get for a shard that holds rooms.
+// RoomShard is Get for a shard that stores rooms.
 func (s *Set) RoomShard(id uint32) *replica.Shard {
 	if id == ControlID {
 		return nil

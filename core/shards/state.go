@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// state holds the newest control state. The value is shared and never changed.
+// state keeps the newest control state. The value is shared and never changed.
 type state struct {
 	mu           sync.Mutex // guards the fields below
 	current      *rpc.ControlState

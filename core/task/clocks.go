@@ -20,7 +20,7 @@ import (
 // clockEvery is how often the nodes compare their clocks.
 const clockEvery = 4 * time.Second
 
-// Clocks compares this node's time of day with that of the other nodes.
+// Clocks compares this node's wall clock with that of the other nodes.
 type Clocks struct {
 	clock  replica.Clock
 	shards *shards.Set
@@ -33,11 +33,11 @@ type Clocks struct {
 func NewClocks(clock replica.Clock, set *shards.Set, pool *peers.Pool, reg prometheus.Registerer) *Clocks {
 	return &Clocks{clock: clock, shards: set, peers: pool, gauge: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 		Name: "barrage_core_clock_ahead_seconds",
-		Help: "How far this node's time of day is ahead of the median of all core nodes.",
+		Help: "How far this node's wall clock is ahead of the median of all core nodes.",
 	})}
 }
 
-// Ahead returns how far this node's time of day is ahead of the other nodes, if any has responded.
+// Ahead returns how far this node's wall clock is ahead of the other nodes, if any has responded.
 func (c *Clocks) Ahead() (time.Duration, bool) {
 	if ahead := c.ahead.Load(); ahead != nil {
 		return *ahead, true
@@ -45,14 +45,14 @@ func (c *Clocks) Ahead() (time.Duration, bool) {
 	return 0, false
 }
 
-// Now returns this node's time of day, or that of the other nodes if it is earlier. So a single clock that is ahead
+// Now returns this node's wall-clock time, or that of the other nodes if it is earlier. So a single clock that is ahead
 // cannot make anything expire early.
 func (c *Clocks) Now(ctx context.Context) time.Time {
 	var ahead time.Duration
 	if others := c.fetchClocks(ctx); len(others) > 0 {
 		ahead = ownOffset(others)
 	}
-	return c.clock.Day().Add(-max(ahead, 0))
+	return c.clock.Wall().Add(-max(ahead, 0))
 }
 
 // Run compares the clocks until ctx ends.
@@ -108,13 +108,13 @@ func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Durati
 		return 0, err
 	}
 
-	// Count measures elapsed time, and Day is the wall clock.
+	// Count measures elapsed time, and Wall is the wall clock.
 	began := c.clock.Count()
 	res, err := rpc.NewPeerClient(conn).Clock(ctx, &rpc.ClockRequest{})
 	if err != nil {
 		return 0, err
 	}
-	wallTime := c.clock.Day()
+	wallTime := c.clock.Wall()
 	took := c.clock.Count() - began
 	// Assume that the other node has read its clock halfway through the call.
 	return time.UnixMicro(res.GetDayUs()).Sub(wallTime.Add(-took / 2)), nil

@@ -266,7 +266,7 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 	}
 
 	command := &rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: next}}}
-	shard.Submit(shards.ControlSection(command), func(_ int, _ any, err error) {
+	shard.Submit(shards.ControlBatch(command), func(_ int, _ any, err error) {
 		resume()
 		if err != nil {
 			l.log.Warn("could not raise the level; retrying", "level", next, "error", err)
@@ -298,8 +298,8 @@ func (l *Level) raiseShardLevel(shard *replica.Shard) {
 		return
 	}
 
-	section := shards.LeaderSection(&rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: level}}})
-	shard.Submit(section, func(_ int, _ any, err error) {
+	batch := shards.LeaderBatch(&rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: level}}})
+	shard.Submit(batch, func(_ int, _ any, err error) {
 		l.requested.Delete(shard.ID()) // applied, or to be retried
 		if err != nil {
 			l.log.Warn("could not raise a shard's level; retrying", "shard", shard.ID(), "level", level, "error", err)

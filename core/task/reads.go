@@ -43,7 +43,7 @@ type waitingRead struct {
 	stored chan struct{}
 }
 
-// NewReads returns a Reads that proposes records with change. day returns the time of day.
+// NewReads returns a Reads that proposes records with change. wallClock returns the wall-clock time.
 func NewReads(change func(context.Context, *rpc.ControlCommand) *rpc.ControlResult, wallClock func() time.Time, log *slog.Logger) *Reads {
 	return &Reads{change: change, wallClock: wallClock, log: log, waiting: make(chan waitingRead, maxReads), recent: map[Read]time.Time{}}
 }

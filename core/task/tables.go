@@ -75,7 +75,7 @@ func (d *Tables) reclaim(shard *replica.Shard) {
 		return
 	}
 
-	shard.Submit(shards.LeaderSection(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{Reclaim: true}}}), func(_ int, _ any, err error) {
+	shard.Submit(shards.LeaderBatch(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{Reclaim: true}}}), func(_ int, _ any, err error) {
 		if err != nil {
 			d.reclaimed.Delete(shard.ID())
 		}
@@ -99,7 +99,7 @@ func (d *Tables) syncTable(shard *replica.Shard, t controlTable) {
 	}
 	d.requested.Store(key, t.version)
 
-	shard.Submit(shards.LeaderSection(t.command), func(_ int, _ any, err error) {
+	shard.Submit(shards.LeaderBatch(t.command), func(_ int, _ any, err error) {
 		d.requested.Delete(key) // applied, or to be retried
 		if err != nil {
 			d.log.Warn("could not write a table to the shard's log", "table", t.name, "shard", shard.ID(), "version", t.version, "error", err)

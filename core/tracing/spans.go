@@ -22,7 +22,7 @@ const (
 	maxTraces = 64
 )
 
-// spans holds the newest spans of this node and of its edges.
+// spans keeps the newest spans of this node and of its edges.
 type spans struct {
 	mu   sync.Mutex // guards the fields below
 	ring []*rpc.Span

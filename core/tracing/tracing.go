@@ -42,7 +42,7 @@ func Start(set *shards.Set, pool *peers.Pool, log *slog.Logger, reg prometheus.R
 // Close exports the remaining spans, and waits for the exporter.
 func (r *Recorder) Close() { r.tracer.Close() }
 
-// Submit proposes a section with traced messages, and records a span with the outcome of each of them.
+// Submit proposes an edge batch with traced messages, and records a span with the outcome of each of them.
 func (r *Recorder) Submit(shard *replica.Shard, edge uint64, p *rpc.Proposal, done replica.Done) {
 	commands := p.GetCommands()
 	traces := p.GetTraces()[:min(len(p.GetTraces()), maxTraces)]
@@ -57,7 +57,7 @@ func (r *Recorder) Submit(shard *replica.Shard, edge uint64, p *rpc.Proposal, do
 		tracedEntry.ID = parent.ID()
 	}
 
-	shard.SubmitTraced(tracedEntry, room.AppendSection(nil, edge, p.GetGeneration(), first, commands), func(i int, effects any, err error) {
+	shard.SubmitTraced(tracedEntry, room.AppendEdgeBatch(nil, edge, p.GetGeneration(), first, commands), func(i int, effects any, err error) {
 		now := time.Now()
 		for _, t := range traces {
 			if parent, ok := trace.Read(t.GetContext()); ok {
@@ -76,9 +76,9 @@ type commit struct {
 	received, ended time.Time
 }
 
-// committed records a span for one traced command. section is the index of its section in the log entry, and command is
-// its index in that section.
-func (r *Recorder) committed(c *commit, parent trace.Context, command, section int, effects any, err error) {
+// committed records a span for one traced command. batch is the index of its edge batch in the log entry, and command is
+// its index in that edge batch.
+func (r *Recorder) committed(c *commit, parent trace.Context, command, batch int, effects any, err error) {
 	span := trace.Begin(parent, trace.SpanCommit, trace.Internal, c.received)
 	span.Set(trace.AttrShard, uint64(c.shard))
 	if !c.about.Proposed.IsZero() {
@@ -89,7 +89,7 @@ func (r *Recorder) committed(c *commit, parent trace.Context, command, section i
 	if err != nil {
 		span.Fail(err.Error())
 		r.log.Info("a traced message was not committed by this node", "trace_id", span.ID(), "shard", c.shard, "error", err)
-	} else if why := outcomeOf(span, effects.(*room.Effects), section, command); why != "" {
+	} else if why := outcomeOf(span, effects.(*room.Effects), batch, command); why != "" {
 		span.Fail(why)
 	}
 
@@ -98,14 +98,14 @@ func (r *Recorder) committed(c *commit, parent trace.Context, command, section i
 }
 
 // outcomeOf adds an entry's result for one command to the span. It returns the reason if the command did not succeed.
-func outcomeOf(span *trace.Span, effectsOfEntry *room.Effects, section, command int) (why string) {
+func outcomeOf(span *trace.Span, effectsOfEntry *room.Effects, batch, command int) (why string) {
 	commandsInEntry := 0
-	for i := range effectsOfEntry.Sections {
-		commandsInEntry += len(effectsOfEntry.Sections[i].Results)
+	for i := range effectsOfEntry.EdgeBatches {
+		commandsInEntry += len(effectsOfEntry.EdgeBatches[i].Results)
 	}
 	span.Set(trace.AttrTogether, commandsInEntry)
 
-	r := effectsOfEntry.Sections[section]
+	r := effectsOfEntry.EdgeBatches[batch]
 	if r.Reset != protocol.OK || command < 0 || command >= len(r.Results) {
 		return r.Reset.Name()
 	}

@@ -1,8 +1,8 @@
 // Package tracks schedules a node's reads of tracks, and keeps the catalogs of the tracks that were read last. Package
 // core/room/track decides what a read returns.
 //
-// A track has one read at a time, and the tracks take turns at the store. So a read waits only briefly for other tracks,
-// however large or popular they are.
+// A track has one read at a time, and the tracks share the store's scheduler slots. So a read waits only briefly for
+// other tracks, however large or popular they are.
 package tracks
 
 import (

@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/core/room/track"
 )
 
-// An endlessShard has scans that never end. Each value takes a millisecond and a whole turn.
+// An endlessShard has scans that never end. Each value takes a millisecond and a whole slot.
 type endlessShard struct{}
 
 func (endlessShard) ID() uint32                            { return 1 }
@@ -24,7 +24,7 @@ func (s endlessShard) Reader() (machine.Reader, io.Closer) { return s, io.NopClo
 func (endlessShard) Get([]byte) ([]byte, bool, error)      { return nil, false, nil }
 
 func (endlessShard) Scan(_, _ []byte, _ bool, visit func(key, value []byte) bool) error {
-	for value := make([]byte, turnBytes); visit(nil, value); {
+	for value := make([]byte, slotBytes); visit(nil, value); {
 		time.Sleep(time.Millisecond)
 	}
 	return nil
@@ -49,8 +49,8 @@ func TestLongReadsYieldAndStop(t *testing.T) {
 		synctest.Wait()
 		start := time.Now()
 		err := c.Read(ctx, endlessShard{}, "small", func(_ *track.Catalog, r machine.Reader) { _, _, _ = r.Get(nil) })
-		if turns := time.Since(start).Milliseconds(); err != nil || turns > 2 {
-			t.Errorf("a short read waited for %d turns: %v", turns, err)
+		if slots := time.Since(start).Milliseconds(); err != nil || slots > 2 {
+			t.Errorf("a short read waited for %d slots: %v", slots, err)
 		}
 		long.Wait()
 		if len(c.slots) != 0 {

@@ -14,29 +14,29 @@ import (
 )
 
 const (
-	// turnBytes is how much one turn at the store may read. That takes a few milliseconds.
-	turnBytes = 2 << 20
+	// slotBytes is how much a reader may read before it gives up its scheduler slot. That takes a few milliseconds.
+	slotBytes = 2 << 20
 	// keyBytes is what each visited key is charged, in addition to its value.
 	keyBytes = 128
 	// seekBytes is what each seek is charged.
 	seekBytes = 8 << 10
 )
 
-// A fairReader reads a snapshot in turns. After each turn, it passes its slot to the read that has waited longest, and
-// stops if its caller has left.
+// A fairReader reads a snapshot in pieces of slotBytes. After each piece, it passes its slot to the read that has
+// waited longest, and stops if its caller has left.
 type fairReader struct {
 	ctx   context.Context //nolint:containedctx // machine.Reader takes none, and this reader lives for one call
 	shard Shard
 	slots call.Slots
 
-	snapshot  machine.Reader // nil before the first turn
+	snapshot  machine.Reader // nil before the first slot
 	closer    io.Closer
 	hasSlot   bool
-	bytesLeft int   // what remains of this turn
+	bytesLeft int   // what remains of slotBytes in this slot
 	err       error // why it has stopped
 }
 
-// spend counts work, and waits for the next turn if this one is over. It reports whether the read may continue.
+// spend counts work, and waits for the next slot if this one is used up. It reports whether the read may continue.
 func (r *fairReader) spend(bytes int) bool {
 	r.bytesLeft -= bytes
 	if r.bytesLeft > 0 {
@@ -60,7 +60,7 @@ func (r *fairReader) spend(bytes int) bool {
 	if r.snapshot == nil {
 		r.snapshot, r.closer = r.shard.Reader()
 	}
-	r.bytesLeft = turnBytes
+	r.bytesLeft = slotBytes
 	return true
 }
 

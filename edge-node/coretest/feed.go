@@ -148,7 +148,7 @@ func (s *shard) snapshot(info room.Info) *rpc.RoomUpdate {
 	if u.Settings == nil {
 		u.Settings = s.storedSettings(info.Room)
 	}
-	if info.Reviewed {
+	if info.HasReviewQueue {
 		var err error
 		u.Review, err = review.ReadState(s.store, info.Room)
 		must(err)

@@ -38,7 +38,7 @@ func (c *Core) WhileModerating(f func()) { c.change(func() { c.duringCommand = f
 func (c *Core) moderate(m *rpc.Moderate) *rpc.Result {
 	s := c.shardOf(m.GetRoom())
 	c.raiseLevel(s)
-	m.Cut = s.LastReshard()
+	m.Cut = s.LastSplit()
 	if seq := rpc.CopiedSeq(m); seq != 0 {
 		if page := s.history(&rpc.HistoryRequest{Room: m.GetRoom(), From: seq, Limit: 1}); page.GetCount() > 0 {
 			m.Message, m.Epoch = messagesOf(page)[0], page.GetEpoch()

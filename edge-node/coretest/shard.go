@@ -48,13 +48,13 @@ func (s *shard) split(split *rpc.Cut) (parent, child *machinetest.Memory) {
 
 // lease returns the command that begins a generation.
 func (s *shard) lease(ttlMS uint32) *rpc.Command {
-	return &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: ttlMS, Cut: s.LastReshard()}}}
+	return &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: ttlMS, Cut: s.LastSplit()}}}
 }
 
 // apply applies an entry with one edge batch. Caller holds mu, as for all methods in this file.
-func (c *Core) apply(s *shard, edge, generation, first uint64, commands []byte) room.SectionResult {
+func (c *Core) apply(s *shard, edge, generation, first uint64, commands []byte) room.EdgeBatchResult {
 	c.index++
-	edgeBatch := room.AppendSection(nil, edge, generation, first, commands)
+	edgeBatch := room.AppendEdgeBatch(nil, edge, generation, first, commands)
 	applied, err := s.Apply(c.index, room.AppendEntry(nil, max(time.Now().Add(c.ahead).UnixMilli(), s.minTime), edgeBatch), s.store)
 	must(err)
 	effects := applied.(*room.Effects)
@@ -63,7 +63,7 @@ func (c *Core) apply(s *shard, edge, generation, first uint64, commands []byte) 
 			s.settings[u.Room] = u.Settings
 		}
 	}
-	return effects.Sections[0]
+	return effects.EdgeBatches[0]
 }
 
 func (c *Core) applyAsLeader(s *shard, command *rpc.Command) *rpc.Result {

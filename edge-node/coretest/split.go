@@ -14,7 +14,7 @@ func (c *Core) Split(split *rpc.Cut) {
 		// The split itself will be the entry c.index+1, so a new shard's log begins with the one after it.
 		command := &rpc.CutShard{Cut: split, FirstIndex: c.index + 2, Members: []*rpc.ShardMember{{Voter: true}}}
 		mustSucceed(c.applyAsLeader(from, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: command}}))
-		if from.LastReshard() != split.GetId() {
+		if from.LastSplit() != split.GetId() {
 			panic("coretest: a shard cannot reassign rooms that exist; use a split")
 		}
 		if split.GetSplit() {

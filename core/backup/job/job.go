@@ -46,7 +46,7 @@ func NewSources(identityFile, scratch string, network *outbound.Network, stdin i
 	return sources, nil
 }
 
-// maxTextFile bounds a file that a flag names, in bytes. It has room for 100,000 users to erase.
+// maxTextFile bounds a file that a flag names, in bytes. It has space for 100,000 users to erase.
 const maxTextFile = 32 << 20
 
 // ReadText reads a file however an editor has saved it.

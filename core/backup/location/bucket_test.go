@@ -55,7 +55,7 @@ func failsWith(t *testing.T, err error, want string) {
 	}
 }
 
-func holds(t *testing.T, name, want string) {
+func wantContent(t *testing.T, name, want string) {
 	t.Helper()
 	if got, err := contents(t, name, nil); err != nil || got != want {
 		t.Fatalf("%s has %.20q (%d bytes), want %.20q (%d bytes): %v", name, got, len(got), want, len(want), err)
@@ -103,7 +103,7 @@ func testBucketKeep(t *testing.T, s *s3test.Server) {
 			t.Errorf("%s was deleted", key)
 		}
 	}
-	holds(t, bucket+prefix+"/barrage-all-20260109T000000Z-C.backup", "8")
+	wantContent(t, bucket+prefix+"/barrage-all-20260109T000000Z-C.backup", "8")
 }
 
 func testConcurrentBackups(t *testing.T, _ *s3test.Server) {
@@ -111,7 +111,7 @@ func testConcurrentBackups(t *testing.T, _ *s3test.Server) {
 	succeeds(t, store(t.Context(), name, 1, func(w io.Writer) error {
 		return text("slow", store(t.Context(), name, 2, text("newer", nil)))(w)
 	}))
-	holds(t, name, "newer")
+	wantContent(t, name, "newer")
 }
 
 // twoParts returns more text than fits into one part.
@@ -126,7 +126,7 @@ func testMultipart(t *testing.T, s *s3test.Server) {
 		return 0
 	})
 	succeeds(t, store(t.Context(), bucket, 1, text(twoParts(), nil)))
-	holds(t, bucket, twoParts())
+	wantContent(t, bucket, twoParts())
 	if puts.Load() < 3 {
 		t.Errorf("got %d PUTs, want two parts and a retry", puts.Load())
 	}
@@ -151,7 +151,7 @@ func testFailedUploads(t *testing.T, s *s3test.Server) {
 		return 0
 	})
 	failsWith(t, store(t.Context(), name, 4, text("damaged", nil)), "damaged in transit")
-	holds(t, name, "good")
+	wantContent(t, name, "good")
 	for upload := range s.Client.ListIncompleteUploads(t.Context(), s3test.Bucket, "failures/", true) {
 		t.Errorf("an upload was not aborted: %+v", upload)
 	}
@@ -160,7 +160,7 @@ func testFailedUploads(t *testing.T, s *s3test.Server) {
 		intercept(t, s, func(r *http.Request, _ []byte) int { return map[string]int{denied: http.StatusForbidden}[r.Method] })
 		failsWith(t, store(t.Context(), name, 5+i, text(denied, nil)), "is complete, but")
 		t.Setenv("AWS_ENDPOINT_URL_S3", s.URL)
-		holds(t, name, denied)
+		wantContent(t, name, denied)
 	}
 }
 
@@ -211,7 +211,7 @@ func testWorkloadIdentity(t *testing.T, _ *s3test.Server) {
 		t.Run(name, func(t *testing.T) {
 			setenv(t, env...)
 			succeeds(t, store(t.Context(), bucket+name, 1, text(name, nil)))
-			holds(t, bucket+name, name)
+			wantContent(t, bucket+name, name)
 		})
 	}
 	setenv(t, "AWS_WEB_IDENTITY_TOKEN_FILE="+token, "AWS_ROLE_ARN=typo")
@@ -223,7 +223,7 @@ func testSignedURL(t *testing.T, s *s3test.Server) {
 	get, getErr := s.Client.PresignedGetObject(t.Context(), s3test.Bucket, "signed/chat.backup", time.Hour, nil)
 	succeeds(t, errors.Join(putErr, getErr))
 	succeeds(t, store(t.Context(), put.String(), 1, text("signed", nil)))
-	holds(t, get.String(), "signed")
+	wantContent(t, get.String(), "signed")
 }
 
 func TestInvalidBucketTargets(t *testing.T) {

@@ -57,7 +57,7 @@ func (t Target) Overwrites() bool {
 func (t Target) put(ctx context.Context, name string, write func(io.Writer) error) (string, error) {
 	f, err := os.CreateTemp("", partialFiles)
 	if err != nil {
-		return "", fmt.Errorf("%w; an upload needs room for the backup in TMPDIR", err)
+		return "", fmt.Errorf("%w; an upload needs space for the backup in TMPDIR", err)
 	}
 	defer func() { _ = f.Close() }()
 

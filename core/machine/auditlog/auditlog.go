@@ -1,4 +1,4 @@
-// Package auditlog holds the audit records of control or of a room shard in memory, and decides which ones to evict.
+// Package auditlog keeps the audit records of control or of a room shard in memory, and decides which ones to evict.
 //
 // Each record belongs to a pool with its own limit, and to a source within that pool, such as a room. Eviction depends
 // only on the records that are kept, so a replica that has loaded them decides like one that has applied them.

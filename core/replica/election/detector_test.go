@@ -15,7 +15,7 @@ type fault struct {
 	distance        time.Duration // added to each way
 	write           time.Duration
 	cpuWait         time.Duration // the longest
-	cutOff          bool
+	partitioned     bool
 	old             bool // it does not support probes
 	unfit           bool
 }
@@ -91,7 +91,7 @@ func (s *simulation) probe(id string, peers []string) {
 	for _, peer := range peers {
 		from := s.faults[id]
 		to := s.faults[peer]
-		if from.cutOff || to.cutOff || from.old || to.old {
+		if from.partitioned || to.partitioned || from.old || to.old {
 			continue
 		}
 
@@ -130,7 +130,7 @@ func (s *simulation) decide(id string, voters []string) {
 	s.group.Self = id
 	for i, m := range s.group.Members {
 		s.group.Members[i].Standing = detector.Standing(m.ID, s.now)
-		s.group.Members[i].Connected = !s.faults[m.ID].cutOff
+		s.group.Members[i].Connected = !s.faults[m.ID].partitioned
 	}
 
 	if to, _ := detector.Replacement(s.group, s.leader, s.priority, s.now); to == id {
@@ -221,7 +221,7 @@ func TestDeadFollowerIsNotSlow(t *testing.T) {
 	s := simulate("a b c", 1)
 	s.run(15*time.Second, faults{"c": {distance: 200 * ms}})
 
-	s.run(15*time.Second, faults{"b": {cutOff: true}, "c": {distance: 200 * ms}})
+	s.run(15*time.Second, faults{"b": {partitioned: true}, "c": {distance: 200 * ms}})
 
 	if s.moves != 0 {
 		t.Errorf("got %d moves, want none", s.moves)
@@ -236,7 +236,7 @@ func TestFlappingNodeStaysSlow(t *testing.T) {
 	s.run(15*time.Second, nil)
 
 	for round := range 10 {
-		s.run(4*time.Second, faults{"a": {cutOff: true}})
+		s.run(4*time.Second, faults{"a": {partitioned: true}})
 		s.run(8*time.Second, nil)
 		if s.detectors["b"].SlowPeers(s.now)["a"] == "" {
 			t.Errorf("a is not named after round %d", round)
@@ -268,7 +268,7 @@ func TestProbationDoublesWithEachRelapse(t *testing.T) {
 
 // restartHome stops a, and starts it again after a while.
 func (s *simulation) restartHome(downtime time.Duration) {
-	s.run(downtime, faults{"a": {cutOff: true}})
+	s.run(downtime, faults{"a": {partitioned: true}})
 	s.restart("a")
 }
 

@@ -148,11 +148,11 @@ func TestUnfit(t *testing.T) {
 	}
 }
 
-func TestHandOver(t *testing.T) {
+func TestStepDown(t *testing.T) {
 	for _, tc := range []struct {
 		members string
 		health  Health
-		want    HandOver
+		want    StepDown
 	}{
 		{"a b c", Health{}, Stay},
 		{"a b c", Health{WriteHangs: true}, ForceElection},
@@ -162,7 +162,7 @@ func TestHandOver(t *testing.T) {
 		{"a b:unfit c", Health{NearlyFull: true}, Transfer},
 		{"a b:unfit c:down d:learner e:unheard", Health{NearlyFull: true}, Stay},
 	} {
-		if got := group(tc.members).HandOver(tc.health); got != tc.want {
+		if got := group(tc.members).StepDown(tc.health); got != tc.want {
 			t.Errorf("%q, %+v: got %d, want %d", tc.members, tc.health, got, tc.want)
 		}
 	}

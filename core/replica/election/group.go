@@ -1,7 +1,7 @@
 // Package election makes the decisions about votes and leaders that Barrage adds to Raft: whom a replica with a doubtful
-// log may elect, what counts as a quorum, which nodes are slow, and when and to whom a leader hands over.
+// log may elect, what counts as a quorum, which nodes are slow, and when and to whom a leader transfers its leadership.
 //
-// All of it is pure. Package replica gathers the facts, and acts on the decisions.
+// All of it is pure. Package replica gathers the observations, and acts on the decisions.
 package election
 
 import (

@@ -51,7 +51,8 @@ func (p *probation) continueFault(now time.Time) {
 	p.current.ends = now.Add((probationBeats * p.beat) << min(p.current.relapses, maxDoublings))
 }
 
-// excuseSilence takes back the faults since the last report. A node that is stopped looks just like one that is cut off.
+// excuseSilence takes back the faults since the last report. A node that is stopped looks just like one that is
+// partitioned.
 func (p *probation) excuseSilence() { p.current = p.atLastReport }
 
 func (p *probation) recordReport(incarnation uint64, now time.Time) {

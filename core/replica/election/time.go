@@ -14,7 +14,7 @@ type Reading struct {
 	TimeMS int64  // the shard's time, as that term's leader counts it, is at least this
 	Sure   bool   // the voter's clock has run without interruption, so TimeMS is close to the real value
 
-	// EstimateMS is that term's time according to the voter's time of day, which may be wrong. 0: there is none.
+	// EstimateMS is that term's time according to the voter's wall clock, which may be wrong. 0: there is none.
 	EstimateMS int64
 }
 
@@ -43,7 +43,7 @@ func StartTime(readings []Reading, voters int) (ms int64, complete bool) {
 		return ms, true
 	}
 
-	// No voter has measured the outage, so its length can only be estimated from the time of day. At least two clocks
+	// No voter has measured the outage, so its length can only be estimated from the wall clock. At least two clocks
 	// must agree, because a single wrong one could make messages expire early.
 	quorum := max(voters/2+1, 2)
 	for _, reading := range newest {

@@ -47,7 +47,7 @@ var (
 	_ raft.MonotonicLogStore = (*Log)(nil)
 )
 
-// write runs f, and reports its error as fatal. While f runs, began holds its start time, so that Hung can see it.
+// write runs f, and reports its error as fatal. While f runs, began contains its start time, so that Hung can see it.
 func (g *Log) write(what string, began *atomic.Int64, f func() error) error {
 	began.Store(steady.Nano(time.Now()))
 	err := f()

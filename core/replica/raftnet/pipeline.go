@@ -63,7 +63,7 @@ func (p *pipeline) Close() error {
 	return p.AppendPipeline.Close()
 }
 
-// forward passes responses on to Raft. It holds back a successful one until the leader has the same entries on disk, and
+// forward passes responses on to Raft. It delays a successful one until the leader has the same entries on disk, and
 // closes the pipeline at the first failure.
 func (p *pipeline) forward() {
 	for {

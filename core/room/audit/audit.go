@@ -48,7 +48,7 @@ func (l *Log) add(owner auditlog.Owner, actor, action, text string) {
 		text = strings.ToValidUTF8(text[:maxDetail], "") + "…"
 	}
 
-	r := &rpc.AuditRecord{TimeMs: l.tx.Day(), Actor: actor, Action: action, Detail: text, Shard: l.tx.Shard}
+	r := &rpc.AuditRecord{TimeMs: l.tx.WallTimeMS(), Actor: actor, Action: action, Detail: text, Shard: l.tx.Shard}
 	evicted := l.records.Add(r, owner, l.tx.Level, l.Limit)
 	l.tx.Put(key(r.Index), keyspace.Encode(r))
 	if evicted != nil {

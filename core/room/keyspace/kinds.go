@@ -35,7 +35,7 @@ package keyspace
 //	                           still stored (uvarints)
 //	o queue number             outbox record with the events of a room. The queue is 1 byte
 //	d roomkey user             a user who has left less than 3 s ago, and is not reported yet; without user: the room is
-//	                           empty. The shard's time, the time of day (uvarints), the display name
+//	                           empty. The shard's time, the wall-clock time (uvarints), the display name
 //
 // From level 2 on:
 //
@@ -54,7 +54,7 @@ package keyspace
 //	N room                     review queue: held and reported messages that wait, decisions, version (uvarints);
 //	                           without room: the totals of all queues
 //	Q length room id           rpc.StoredReview
-//	C                          the id of the last reshard that was carried out (uvarint), and the newest decision, an rpc.CutShard
+//	C                          the id of the last split that was carried out (uvarint), and the newest decision, an rpc.CutShard
 //	G                          the shards that have stored the inherited outbox records
 //	A roomkey at identity seq  a comment in a track, by its position (4 bytes) and the hash of its sender and id (8 bytes):
 //	                           whether it is a shadow message (1 byte), and its sender
@@ -119,7 +119,7 @@ const (
 	Comment = 'A'
 	Authors = 'O'
 
-	Reshard = 'C'
+	Split   = 'C'
 	Origins = 'G'
 
 	Settings = 'v'

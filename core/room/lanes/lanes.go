@@ -1,5 +1,5 @@
 // Package lanes orders the commands of edges. Each edge incarnation has one lane in a shard, with a lease, a generation
-// and the ordinal of its next command. A section of a log entry is applied only if it continues its lane exactly.
+// and the ordinal of its next command. An edge batch of a log entry is applied only if it continues its lane exactly.
 package lanes
 
 import (
@@ -17,7 +17,7 @@ import (
 const (
 	// MaxLanes bounds the edge incarnations that a shard knows. A further one is refused with a reset (overloaded).
 	MaxLanes = 1 << 14
-	// MaxSuspended bounds the rooms in which a lane is suspended, and the commands of a section. A section that could exceed it is
+	// MaxSuspended bounds the rooms in which a lane is suspended, and the commands of an edge batch. A batch that could exceed it is
 	// reset (overloaded), and the lane's next generation begins without any.
 	MaxSuspended = 1 << 16
 
@@ -25,7 +25,7 @@ const (
 	maxTTL = 600_000 // ms; members of a dead edge stay visible for this long
 )
 
-// ended is the value of Lane.nextOrdinal after a reshard has ended the lane's generation. Real ordinals begin at 1.
+// ended is the value of Lane.nextOrdinal after a split has ended the lane's generation. Real ordinals begin at 1.
 const ended = 0
 
 // A Lane is what the shard knows about one edge incarnation. The zero Lane stands for the shard's leader.
@@ -55,7 +55,7 @@ func (l *Lane) Join(room string) { l.rooms[room] = struct{}{} }
 // Leave undoes Join.
 func (l *Lane) Leave(room string) { shrink.Delete(&l.rooms, &l.peak, room) }
 
-// A Table holds the lanes of a shard.
+// A Table contains the lanes of a shard.
 type Table struct {
 	LaneLimit, SuspendLimit int // MaxLanes and MaxSuspended, except in tests
 
@@ -76,55 +76,55 @@ func (t *Table) Get(edge uint64) *Lane { return t.byEdge[edge] }
 // Len returns the number of lanes.
 func (t *Table) Len() int { return len(t.byEdge) }
 
-// A Section describes consecutive commands of one edge.
-type Section struct {
+// An EdgeBatch describes consecutive commands of one edge.
+type EdgeBatch struct {
 	Edge, Generation uint64
 	First            uint64 // ordinal of the first command
 	Commands         int
 	Lease            *rpc.Lease // set if ordinal 1 is a valid lease, which starts a generation
 }
 
-// Accept decides whether a section of a lane may be applied, and creates or renews the lane. fresh reports whether
+// Accept decides whether an edge batch of a lane may be applied, and creates or renews the lane. fresh reports whether
 // the lane is new.
-func (t *Table) Accept(sec Section, lastReshard uint64) (l *Lane, fresh bool, reset protocol.Code) {
-	lease := sec.Lease
-	startsGeneration := sec.Lease != nil
-	l = t.byEdge[sec.Edge]
+func (t *Table) Accept(batch EdgeBatch, lastSplit uint64) (l *Lane, fresh bool, reset protocol.Code) {
+	lease := batch.Lease
+	startsGeneration := batch.Lease != nil
+	l = t.byEdge[batch.Edge]
 
 	switch {
-	case startsGeneration && lease.Cut < lastReshard:
-		// The edge's routes are from before the last reshard, so its rooms may have moved.
+	case startsGeneration && lease.Cut < lastSplit:
+		// The edge's routes are from before the last split, so its rooms may have moved.
 		if l != nil && l.nextOrdinal == ended {
 			t.extend(l) // the edge is alive, and waits for the route
 		}
 		return nil, false, protocol.Fenced
 	case l == nil && !startsGeneration:
 		return nil, false, protocol.LaneUnknown
-	case l == nil && len(t.byEdge) >= t.LaneLimit, sec.Commands > t.SuspendLimit:
+	case l == nil && len(t.byEdge) >= t.LaneLimit, batch.Commands > t.SuspendLimit:
 		return nil, false, protocol.Overloaded
 	case l == nil:
-		l = &Lane{edge: sec.Edge, rooms: make(map[string]struct{})}
-		t.byEdge[sec.Edge] = l
+		l = &Lane{edge: batch.Edge, rooms: make(map[string]struct{})}
+		t.byEdge[batch.Edge] = l
 		fresh = true
-	case sec.Generation < l.generation:
+	case batch.Generation < l.generation:
 		return nil, false, protocol.Fenced
-	case sec.Generation > l.generation && !startsGeneration:
+	case batch.Generation > l.generation && !startsGeneration:
 		return nil, false, protocol.Fenced
-	case sec.Generation == l.generation && (sec.First != l.nextOrdinal || l.nextOrdinal == ended):
-		// The section repeats or skips commands, or a reshard has ended its generation.
+	case batch.Generation == l.generation && (batch.First != l.nextOrdinal || l.nextOrdinal == ended):
+		// The edge batch repeats or skips commands, or a split has ended its generation.
 		return nil, false, protocol.Fenced
-	case sec.Generation == l.generation && len(l.suspended)+sec.Commands > t.SuspendLimit:
+	case batch.Generation == l.generation && len(l.suspended)+batch.Commands > t.SuspendLimit:
 		return nil, false, protocol.Overloaded
 	}
 
-	if fresh || sec.Generation > l.generation {
-		l.generation = sec.Generation
+	if fresh || batch.Generation > l.generation {
+		l.generation = batch.Generation
 		l.nextOrdinal = 1
 		t.releaseAll(l)
 		l.renew(lease)
 	}
 
-	l.nextOrdinal += uint64(sec.Commands)
+	l.nextOrdinal += uint64(batch.Commands)
 	t.extend(l)
 	return l, fresh, protocol.OK
 }

@@ -23,8 +23,8 @@ func TestAcceptRequiresNextOrdinal(t *testing.T) {
 		{2, 1, lease, protocol.OK},
 		{1, 5, nil, protocol.Fenced},
 	} {
-		if _, _, got := table.Accept(Section{Edge: 7, Generation: tt.generation, First: tt.first, Commands: 2, Lease: tt.lease}, 0); got != tt.want {
-			t.Errorf("section %d: %v, want %v", i, got, tt.want)
+		if _, _, got := table.Accept(EdgeBatch{Edge: 7, Generation: tt.generation, First: tt.first, Commands: 2, Lease: tt.lease}, 0); got != tt.want {
+			t.Errorf("batch %d: %v, want %v", i, got, tt.want)
 		}
 	}
 }
@@ -32,7 +32,7 @@ func TestAcceptRequiresNextOrdinal(t *testing.T) {
 func TestExpireLeavesRoomsInOrder(t *testing.T) {
 	tx, store := txntest.New()
 	table := New(tx)
-	l, _, _ := table.Accept(Section{Edge: 7, Generation: 1, First: 1, Commands: 1, Lease: &rpc.Lease{TtlMs: 5000}}, 0)
+	l, _, _ := table.Accept(EdgeBatch{Edge: 7, Generation: 1, First: 1, Commands: 1, Lease: &rpc.Lease{TtlMs: 5000}}, 0)
 	l.Join("b")
 	l.Join("a")
 	table.Suspend(l, "a")

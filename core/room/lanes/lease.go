@@ -14,9 +14,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// reshardTTL is the least lease of a lane whose generation a reshard has ended, in ms. Its edge cannot reach the new shard
+// splitTTL is the least lease of a lane whose generation a split has ended, in ms. Its edge cannot reach the new shard
 // until control has published the route, and control may have to elect a leader first.
-const reshardTTL = 30_000
+const splitTTL = 30_000
 
 // DecodeLease decodes a Lease command. It returns nil if that is invalid.
 func DecodeLease(body []byte) *rpc.Lease {
@@ -37,7 +37,7 @@ func (l *Lane) renew(lease *rpc.Lease) {
 func (t *Table) extend(l *Lane) {
 	l.leaseEnd = t.tx.Time + l.ttl
 	if l.nextOrdinal == ended {
-		l.leaseEnd = max(l.leaseEnd, t.tx.Time+reshardTTL)
+		l.leaseEnd = max(l.leaseEnd, t.tx.Time+splitTTL)
 	}
 	t.nextLeaseEnd = min(t.nextLeaseEnd, l.leaseEnd)
 

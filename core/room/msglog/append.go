@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Block holds consecutive messages that were appended to one room. They are encoded as field 15 of barrage.v1.Batch,
+// Block contains consecutive messages that were appended to one room. They are encoded as field 15 of barrage.v1.Batch,
 // repeated.
 type Block struct {
 	Room    string
@@ -37,14 +37,14 @@ func (m *blockBuilder) size() int { return cap(m.hashes) + cap(m.records) }
 
 // Append adds a message to the room's open block, and returns its seq. The caller must have called CheckSpace.
 // keyHash and bodyHash are the hashes of the idempotency key and of the body as the client sent it. They are kept to
-// recognise retries. mark holds the moderation fields, and is nil for a plain message.
+// recognise retries. mark contains the moderation fields, and is nil for a plain message.
 func (l *Log) Append(keyHash KeyHash, bodyHash uint64, mark *protocol.RecordMark, body []byte) uint64 {
 	if l.entry.block == nil {
 		l.beginBlock()
 	}
 
 	// Records carry the wall-clock time, which users see. Expiry uses tx.Time, the shard's clock, which never goes back.
-	wallMS := l.tx.Day()
+	wallMS := l.tx.WallTimeMS()
 	l.head++
 	builder := l.entry.block
 	builder.count++
@@ -87,7 +87,7 @@ func (l *Log) beginBlock() {
 // closeBlock queues the room's open block for storage, adds it to the log's index, and returns a copy for delivery.
 func (l *Log) closeBlock() Block {
 	builder := l.entry.block
-	b := blockInfo{first: builder.first, time: l.tx.Time, wallMS: l.tx.Day(), count: builder.count, retracts: l.entry.retractions != nil}
+	b := blockInfo{first: builder.first, time: l.tx.Time, wallMS: l.tx.WallTimeMS(), count: builder.count, retracts: l.entry.retractions != nil}
 	// Encode the block straight into the buffer of deferred writes.
 	valueStart := len(l.set.deferred.values)
 	buffer := b.appendStart(machine.AppendValue(l.set.deferred.values))

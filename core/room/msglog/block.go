@@ -19,7 +19,7 @@ const (
 type blockInfo struct {
 	first    uint64
 	time     int64 // shard's time
-	wallMS   int64 // time of day, as the records show it
+	wallMS   int64 // wall-clock time, as the records show it
 	count    uint32
 	retracts bool // whether a record is a retraction; parseBlock does not set it
 }

@@ -9,14 +9,14 @@ import (
 
 // A TimeQuery selects a page of history by time.
 type TimeQuery struct {
-	TimeMS          uint64 // time of day
+	TimeMS          uint64 // wall-clock time
 	Earlier         uint32 // the page begins this many messages before the time, as far as the history goes
 	Reverse         bool   // the page ends before the time
 	Limit, MaxBytes int    // as for History
 }
 
 // HistoryAt is History for a time in place of a seq. It also returns the seq of the first message at or after that time,
-// or Head+1. The time of day can step back; near such a step, the result is approximate.
+// or Head+1. The wall clock can step back; near such a step, the result is approximate.
 func HistoryAt(r machine.Reader, view View, q TimeQuery) (page Page, seq uint64, err *protocol.Error) {
 	// The caller names no seq, so it must not get Trimmed because the store is newer than view.
 	if view, err = skipBacklog(r, withStoredFirst(r, view), 0); err != nil {

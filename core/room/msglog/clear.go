@@ -21,7 +21,7 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy, onlyCleared bool) {
 	l.backlog = backlog{}
 	l.bytes = uint64(*l.sizes.At(l.sizes.Len() - 1))
 	l.front, l.frontTime = 0, 0 // closeBlock sets them
-	l.trimmedWallMS = l.tx.Day()
+	l.trimmedWallMS = l.tx.WallTimeMS()
 
 	// As for a new room, only the policy decides.
 	l.kept = false
@@ -46,7 +46,7 @@ func (l *Log) FindNotice(requestID uint64, onlyCleared bool) (seq uint64, record
 		return 0, nil
 	}
 
-	record = &rpc.RoomDeletion{Room: l.name, TimeMs: l.tx.Day(), ShardTimeMs: l.tx.Time, Found: true, Cleared: onlyCleared}
+	record = &rpc.RoomDeletion{Room: l.name, TimeMs: l.tx.WallTimeMS(), ShardTimeMs: l.tx.Time, Found: true, Cleared: onlyCleared}
 	if block := l.blockOf(seq); block != nil { // otherwise the current entry has appended it
 		record.TimeMs = block.wallMS
 		record.ShardTimeMs = block.time

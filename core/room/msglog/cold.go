@@ -24,7 +24,7 @@ const (
 	firstBlocks = 3
 )
 
-// readAhead holds cold blocks that a room has read because it will need them soon.
+// readAhead buffers cold blocks that a room has read because it will need them soon.
 type readAhead struct {
 	front  *outline // where the history begins
 	oldest *outline // where the stored blocks begin; far behind front if a webhook keeps them

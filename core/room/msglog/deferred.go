@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
-// deferred holds the writes that nearly every entry has, until WriteDeferred. Then a room's record is written once
+// deferred buffers the writes that nearly every entry has, until WriteDeferred. Then a room's record is written once
 // for all entries, and its blocks one after the other, which costs a sorted store far less than keys in any order.
 type deferred struct {
 	rooms  []deferredRoom

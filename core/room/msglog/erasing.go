@@ -21,7 +21,7 @@ const (
 	eraseBytes = 1 << 20
 )
 
-// erasing holds the passes of a room. New retractions join the waiting pass, so the running pass always comes to an
+// erasing contains the passes of a room. New retractions join the waiting pass, so the running pass always comes to an
 // end.
 type erasing struct{ running, waiting pass }
 

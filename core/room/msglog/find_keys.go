@@ -13,14 +13,14 @@ const MaxSearched = 16 << 20
 // A SoughtKey is a publish that may be in a room's history.
 type SoughtKey struct {
 	User, Key string
-	SinceMS   int64  // it was not published before this time of day
+	SinceMS   int64  // it was not published before this wall-clock time
 	Seq       uint64 // if not 0, the message is read by this seq instead; it must then be the only SoughtKey
 }
 
 // A FoundKey is the result for a SoughtKey.
 type FoundKey struct {
 	Seq    uint64 // 0: the history does not have it
-	TimeMS int64  // time of day
+	TimeMS int64  // wall-clock time
 	Body   uint64 // protocol.BodyHash of what was published
 	Lost   bool   // not found, but the search could not cover all messages since SinceMS
 	Masked string // the stored text, if it is not the one that was sent
@@ -45,7 +45,7 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 		since = min(since, k.SinceMS)
 	}
 
-	coveredSince := view.ActiveMS // the search has seen all messages from this time of day on
+	coveredSince := view.ActiveMS // the search has seen all messages from this wall-clock time on
 	searchedBytes := 0
 	withinLimits := true
 	err := scan(r, view, 0, view.Head, true /* reverse */, func(b block) (bool, *protocol.Error) {

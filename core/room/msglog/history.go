@@ -14,7 +14,7 @@ import (
 // maxPageBytes bounds a page's records, so that a page fits into a frame to a client.
 const maxPageBytes = protocol.MaxServerFrame - 4<<10
 
-// Page holds consecutive records of a room's history, in ascending order.
+// Page contains consecutive records of a room's history, in ascending order.
 type Page struct {
 	Start   uint64 // seq of the first record, or of the next possible one if Count is 0
 	Count   uint32

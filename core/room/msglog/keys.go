@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/core/room/container"
 )
 
-// keys holds the message keys of a room's recent publishes, in the order of their seqs. Keys are evicted in that
+// keys contains the message keys of a room's recent publishes, in the order of their seqs. Keys are evicted in that
 // order, and found by key. If an expired key was published again, find returns the newer publish.
 //
 // It is a queue with an open-addressing hash table of eight bytes per slot. Usually, one access to the table shows

@@ -85,8 +85,8 @@ func TestCollidingKeys(t *testing.T) {
 }
 
 func BenchmarkKeys(b *testing.B) {
-	for _, held := range []int{1000, 1 << 19} {
-		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) {
+	for _, stored := range []int{1000, 1 << 19} {
+		b.Run(fmt.Sprintf("stored=%d", stored), func(b *testing.B) {
 			k := &keys{first: 1}
 			h := *hashOf(0)
 			next := func() *KeyHash {
@@ -94,7 +94,7 @@ func BenchmarkKeys(b *testing.B) {
 				binary.LittleEndian.PutUint64(h[:], v*6364136223846793005+1442695040888963407)
 				return &h
 			}
-			for range held {
+			for range stored {
 				k.add(next(), 0)
 			}
 			b.ResetTimer()

@@ -36,7 +36,7 @@ type Log struct {
 	//	head <= protocol.MaxSeq
 	//	first and keys.first never decrease
 	first, head   uint64
-	trimmedWallMS int64  // time of day of message first-1; 0: unknown, or there is none
+	trimmedWallMS int64  // wall-clock time of message first-1; 0: unknown, or there is none
 	deletionSeq   uint64 // seq of the latest notice that the room was cleared or deleted, <= first; 0: none
 	onlyCleared   bool   // that notice says that it was cleared
 	extent
@@ -62,7 +62,7 @@ type Log struct {
 	entry pending
 }
 
-// pending holds the changes of a log by the current entry.
+// pending contains the changes of a log by the current entry.
 type pending struct {
 	block        *blockBuilder // nil if nothing was appended, or after CloseBlocks
 	retractions  *retractions  // nil if there was none

@@ -34,7 +34,7 @@ func (l *Log) Describe(seq uint64) (sender string, mark protocol.RecordMark) {
 	return sender, mark
 }
 
-// ReadMessage reads one message, or its tombstone, at the time of day now. If it has left the history, it is still
+// ReadMessage reads one message, or its tombstone, at the wall-clock time now. If it has left the history, it is still
 // found while it is stored, unless it is older than the retention. The errors are those of History.
 func ReadMessage(r machine.Reader, view View, seq uint64, now int64) (*wire.Message, *protocol.Error) {
 	if seq > view.Head {

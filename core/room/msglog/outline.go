@@ -5,8 +5,8 @@ import "encoding/binary"
 // An outline describes consecutive blocks without their content, in about six bytes for a block with one message. It is
 // only a cache of the store: no result depends on it. A nil outline is empty.
 //
-// Each block is a series of varints: its count and two flags, the time since the block before, by how much the time of
-// day has stepped if it has, and the sizes of its records.
+// Each block is a series of varints: its count and two flags, the time since the block before, by how much the wall
+// clock has stepped if it has, and the sizes of its records.
 type outline struct {
 	data  []byte
 	start outlineCursor // before the first block that is still needed

@@ -59,7 +59,7 @@ func (l *Log) deletePurges(b blockInfo) {
 	})
 }
 
-// purged holds a room's rules: the seq of the latest purge, by user. It is nil if there are none.
+// purged contains a room's rules: the seq of the latest purge, by user. It is nil if there are none.
 type purged map[string]uint64
 
 // covers reports whether a record was purged.
@@ -126,7 +126,7 @@ func WasPurged(r machine.Reader, view View, user string) (bool, *protocol.Error)
 	return rules[user] > rules[protocol.PurgeAll], err
 }
 
-// EachSender visits all stored messages of a shard with their time of day, in the order of their keys.
+// EachSender visits all stored messages of a shard with their wall-clock time, in the order of their keys.
 func EachSender(r machine.Reader, visit func(room string, seq uint64, wallMS int64, sender []byte)) error {
 	return keyspace.Scan(r, keyspace.Block, func(key, value []byte) error {
 		b, err := openBlock(key, value)

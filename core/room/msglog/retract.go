@@ -17,7 +17,7 @@ import (
 // its content. The tombstone is deleted together with the block, so a reader that finds the block also finds the
 // tombstone.
 
-// retractions holds a room's retractions by the entry that is being applied. Earlier ones are only in the store, because
+// retractions contains a room's retractions by the entry that is being applied. Earlier ones are only in the store, because
 // such an entry is written before the next one is applied.
 type retractions struct {
 	by     map[uint64]uint64 // seq of the retraction, by the seq of the retracted message
@@ -54,13 +54,13 @@ func (l *Log) RetractedBy(seq uint64) uint64 {
 	return l.tx.ReadNumber(tombstoneKey(l.path, seq))
 }
 
-// Retraction reports whether a message is a retraction, and then its time of day.
+// Retraction reports whether a message is a retraction, and then its wall-clock time.
 func (l *Log) Retraction(seq uint64) (wallMS int64, ok bool) {
 	if open := l.entry.block; open != nil && seq >= open.first {
 		if current := l.entry.retractions; current != nil {
 			_, ok = slices.BinarySearch(current.seqs, seq)
 		}
-		return l.tx.Day(), ok
+		return l.tx.WallTimeMS(), ok
 	}
 
 	if l.oldest == 0 || seq < l.oldest || seq > l.head {

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A Set holds what the logs of a shard share: limits, buffers, and the writes that are deferred.
+// A Set contains what the logs of a shard share: limits, buffers, and the writes that are deferred.
 type Set struct {
 	KeyLimit     int // MaxKeys, except in tests
 	WindowLimit  int // MaxWindowBytes, except in tests

@@ -13,9 +13,9 @@ type View struct {
 	First     uint64 // oldest seq in the history; Head+1 if the history is empty
 	Head      uint64 // newest seq; 0 if there is none yet
 	Bytes     uint64 // size of the retained records
-	CreatedMS int64  // time of day, like ActiveMS
+	CreatedMS int64  // wall-clock time, like ActiveMS
 	ActiveMS  int64
-	TrimmedMS int64       // time of day of message First-1; 0: unknown, or there is none
+	TrimmedMS int64       // wall-clock time of message First-1; 0: unknown, or there is none
 	Policy    *rpc.Policy // effective; shared, read only
 
 	// If there is a backlog, Bytes includes it, and First may be within it. History skips it.
@@ -26,7 +26,7 @@ type View struct {
 func (l *Log) View(p *rpc.Policy) View {
 	return View{
 		Room: l.name, Epoch: l.epoch, First: l.RetainedFrom(), Head: l.head, Bytes: l.bytes,
-		CreatedMS: l.tx.Clock.Of(l.Created), ActiveMS: l.tx.Clock.Of(l.Active), TrimmedMS: l.trimmedWallMS,
+		CreatedMS: l.tx.Clock.WallTimeMS(l.Created), ActiveMS: l.tx.Clock.WallTimeMS(l.Active), TrimmedMS: l.trimmedWallMS,
 		Policy: p, backlog: l.backlog,
 	}
 }

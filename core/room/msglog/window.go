@@ -38,7 +38,7 @@ func (s *Set) HashKey(user, id []byte) KeyHash {
 // Known describes a message whose key has not expired.
 type Known struct {
 	Seq      uint64
-	TimeMS   int64 // time of day
+	TimeMS   int64 // wall-clock time
 	BodyHash uint64
 	Masked   bool
 }
@@ -50,7 +50,7 @@ func (l *Log) Lookup(h KeyHash) (Known, bool) {
 		return Known{}, false
 	}
 
-	known := Known{Seq: seq, TimeMS: l.tx.Day(), BodyHash: body, Masked: l.keys.isMasked(seq)}
+	known := Known{Seq: seq, TimeMS: l.tx.WallTimeMS(), BodyHash: body, Masked: l.keys.isMasked(seq)}
 	if b := l.blockOf(seq); b != nil {
 		known.TimeMS = b.wallMS
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // A blockReader reads the messages that records refer to. The records of many rooms are interleaved, so it reads a
-// room's consecutive blocks in one scan, and keeps them until their records have their turn.
+// room's consecutive blocks in one scan, and keeps them until their records are read.
 type blockReader struct {
 	store machine.Reader
 	runs  map[string]*blockRun // by room

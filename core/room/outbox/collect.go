@@ -110,7 +110,7 @@ func (o *Outbox) addOrphanedSanctions() {
 func (o *Outbox) addEvents(rec *record, l *msglog.Log) {
 	if !rec.empty() {
 		rec.time = o.tx.Time
-		rec.wallMS = o.tx.Day()
+		rec.wallMS = o.tx.WallTimeMS()
 		rec.bytes += recordOverhead * (1 + len(rec.joined) + len(rec.left) + len(rec.sanctions))
 		o.add(QueueOf(rec.room), rec, l)
 	}

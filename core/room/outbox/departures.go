@@ -22,7 +22,7 @@ const awayMS = 3000
 const everybody = ""
 
 type absence struct {
-	time, wallMS int64 // since when; the shard's time, and time of day
+	time, wallMS int64 // since when; the shard's time, and wall-clock time
 	name         string
 }
 
@@ -76,7 +76,7 @@ func (d departures) add(user, name string) {
 	if d.away == nil {
 		d.away = make(map[string]absence)
 	}
-	absent := absence{d.tx.Time, d.tx.Day(), name}
+	absent := absence{d.tx.Time, d.tx.WallTimeMS(), name}
 	d.away[user] = absent
 	d.tx.Put(d.key(user), append(binary.AppendUvarint(keyspace.Uvarints(uint64(absent.time)), uint64(absent.wallMS)), name...))
 }

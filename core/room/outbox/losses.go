@@ -17,7 +17,7 @@ type loss struct {
 // in the previous table, and stopped the names of the others.
 func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 	note := func(queue int, l loss) {
-		o.add(queue, &record{time: o.tx.Time, wallMS: o.tx.Day(), bytes: 2 * recordOverhead, loss: &l}, nil)
+		o.add(queue, &record{time: o.tx.Time, wallMS: o.tx.WallTimeMS(), bytes: 2 * recordOverhead, loss: &l}, nil)
 	}
 
 	var last [rpc.EventQueues]uint64 // without the records that are added here

@@ -34,7 +34,7 @@ const (
 	singleDeletes = 64
 )
 
-// An Outbox holds the events that webhooks have not received yet, or may want again.
+// An Outbox retains the events that webhooks have not received yet, or may want again.
 type Outbox struct {
 	ByteLimit int64 // rpc.MaxEventBytes, except in tests
 
@@ -46,7 +46,7 @@ type Outbox struct {
 	hooks         []*hook  // those that are on or paused, by name
 	stopped       []string // names of the others
 	queues        [rpc.EventQueues]eventQueue
-	lastLossAt    int64 // when a record was last deleted before all webhooks had received it; time of day
+	lastLossAt    int64 // when a record was last deleted before all webhooks had received it; wall-clock time
 	bytes         int64 // of all records
 	completeSince int64 // all records from this time on are still kept; the shard's time
 

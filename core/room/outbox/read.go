@@ -78,14 +78,14 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 
 func newEventReader(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after uint64, retention Retention) *eventReader {
 	return &eventReader{
-		store:     r,
-		shard:     shard,
-		queue:     int(queue),
-		hook:      newHook(w),
-		retention: retention,
-		firsts:    map[string]uint64{},
-		lastRead:  after,
-		batch:     &rpc.RoomEvents{Cursor: after},
+		store:             r,
+		shard:             shard,
+		queue:             int(queue),
+		hook:              newHook(w),
+		retention:         retention,
+		firstRetainedSeqs: map[string]uint64{},
+		lastRead:          after,
+		batch:             &rpc.RoomEvents{Cursor: after},
 	}
 }
 
@@ -124,8 +124,8 @@ type eventReader struct {
 	origins origins
 	blocks  blockReader
 
-	retention Retention
-	firsts    map[string]uint64 // results of retention.First
+	retention         Retention
+	firstRetainedSeqs map[string]uint64 // results of retention.FirstRetainedSeq
 
 	lastRead   uint64           // number of the last record that was read completely
 	index      int              // of the next event in its record
@@ -318,7 +318,7 @@ func (e *eventReader) messages(rec *record, about string) *protocol.Error {
 	if err := e.blocks.each(rec, func(m *wire.Message, encoded []byte) { e.message(rec, about, m, encoded) }); err != nil {
 		return err
 	}
-	return e.expire(rec)
+	return e.removeExpiredContent(rec)
 }
 
 // message finds the event of one message. Messages that only their senders and moderators see were not published.

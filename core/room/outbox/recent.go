@@ -12,7 +12,7 @@ import (
 // maxRecentBytes bounds the copies of a queue's newest records: about a thousand chat messages.
 const maxRecentBytes = 256 << 10
 
-// recentRecords holds copies of a queue's newest records with their messages, so that a reader that keeps up does not
+// recentRecords keeps copies of a queue's newest records with their messages, so that a reader that keeps up does not
 // need the store. It is only a cache, and is emptied by everything that changes how a stored record is read: a
 // retraction, an erasure, a restore or a split.
 type recentRecords struct {

@@ -6,13 +6,13 @@ import (
 	"github.com/barrage-im/barrage/core/room/keyspace"
 )
 
-// record holds the webhook events of one entry in one room. Messages are not part of it: their blocks are stored
+// record contains the webhook events of one entry in one room. Messages are not part of it: their blocks are stored
 // anyway. Its events have this order, so that the index of each is the same for all readers.
 type record struct {
 	room    string
 	epoch   uint64 // 0: the room does not exist
 	time    int64  // the shard's time
-	wallMS  int64  // time of day
+	wallMS  int64  // wall-clock time
 	members uint64
 	bytes   int // counted by the outbox
 
@@ -24,7 +24,7 @@ type record struct {
 	left      []person
 	unknown   bool // the names of the members are unknown from here on
 	vacated   bool
-	vacatedAt int64 // when the last member left, time of day
+	vacatedAt int64 // when the last member left, wall-clock time
 
 	region *regionChange // set for a change of a region; the fields about a room are then empty
 	loss   *loss         // the same for a loss of events
@@ -38,7 +38,7 @@ type record struct {
 // person is a user who has joined or left.
 type person struct {
 	id, name string
-	wallMS   int64 // time of day
+	wallMS   int64 // wall-clock time
 }
 
 // sanctionChange is a sanction that was given or has ended.
@@ -46,7 +46,7 @@ type sanctionChange struct {
 	room          string // not stored; empty: it is already part of a record
 	given         bool
 	user, action  string
-	until         int64 // time of day; 0: until it is lifted
+	until         int64 // wall-clock time; 0: until it is lifted
 	actor, reason string
 }
 

@@ -40,7 +40,7 @@ func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 	o.audit.AddStaff(in.Actor, "replay_webhook", fmt.Sprintf("%s: the last %d s of shard %d", h.Name, (o.tx.Time-since)/1000, o.tx.Shard))
 
 	since = max(since, h.widenedAt) // earlier events were stored for another filter, so some may be missing
-	res.TimeMs = o.tx.Clock.Of(since)
+	res.TimeMs = o.tx.Clock.WallTimeMS(since)
 	if since == requested {
 		// This tells the caller that the replay covers all of the requested time.
 		res.Seq = 1

@@ -10,43 +10,51 @@ import (
 
 // Retention keeps a replay from revealing messages that have left their room's history: their events are sent without
 // content. With the zero value, all events keep their content.
+//
+// For example, a webhook has acknowledged the records up to 50, and an operator moves its cursor back to 20. The
+// records 21 to 50 are then replays, and lose the content of expired messages. From 51 on, the webhook gets every
+// event in full, because it has not received them before.
 type Retention struct {
-	// Replayed is the number of the newest record that the webhook has ever acknowledged. Later records are not replays, so
-	// they keep their content.
-	Replayed uint64
-	// First returns the oldest seq in a room's history.
-	First func(room string) (uint64, *protocol.Error)
+	// HighestAcknowledged is the number of the newest record that the webhook has ever acknowledged. Later records are
+	// not replays, so they keep their content.
+	HighestAcknowledged uint64
+	// FirstRetainedSeq returns the oldest seq in a room's history.
+	FirstRetainedSeq func(room string) (uint64, *protocol.Error)
 }
 
-// Replayed returns the number up to which a webhook has acknowledged a queue, whatever replays have done to its cursor.
-func (o *Outbox) Replayed(webhook string, queue uint32) uint64 {
-	h := o.hook(webhook)
-	if h == nil || queue >= rpc.EventQueues {
+// HighestAcknowledged returns the number of the newest record of a queue that a webhook has ever acknowledged. It is
+// ahead of the webhook's cursor while a replay runs.
+func (o *Outbox) HighestAcknowledged(webhook string, queue uint32) uint64 {
+	hook := o.hook(webhook)
+	if hook == nil || queue >= rpc.EventQueues {
 		return 0
 	}
-	return max(h.cursors[queue], h.acknowledged[queue])
+	return max(hook.cursors[queue], hook.acknowledged[queue])
 }
 
-// expire removes the content of expired messages from the events that were found in a replayed record.
-func (e *eventReader) expire(rec *record) *protocol.Error {
-	if e.lastRead >= e.retention.Replayed || len(e.found) == 0 {
+// removeExpiredContent removes the content of expired messages from the events of a record, if that is a replay.
+func (e *eventReader) removeExpiredContent(rec *record) *protocol.Error {
+	isReplay := e.lastRead < e.retention.HighestAcknowledged
+	if !isReplay || len(e.found) == 0 {
 		return nil
 	}
 
-	first, known := e.firsts[rec.room]
+	firstSeq, known := e.firstRetainedSeqs[rec.room]
 	if !known {
 		var err *protocol.Error
-		first, err = e.retention.First(rec.room)
+		firstSeq, err = e.retention.FirstRetainedSeq(rec.room)
 		if err != nil {
 			return err
 		}
-		e.firsts[rec.room] = first
+		e.firstRetainedSeqs[rec.room] = firstSeq
 	}
 
 	for _, event := range e.found {
-		if event.Seq == 0 || event.Seq >= first {
+		isExpired := event.Seq != 0 && event.Seq < firstSeq
+		if !isExpired {
 			continue
 		}
+
 		event.Name = "" // also that of a retracted message's author
 		if event.Message != nil {
 			event.Message = expiredMessage(event)

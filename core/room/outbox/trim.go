@@ -20,7 +20,7 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 		firstBefore[q] = queue.first
 		for ; budget > 0 && o.expiry(q) <= o.tx.Time; budget-- {
 			if queue.first > o.delivered[q] {
-				o.lastLossAt = o.tx.Day()
+				o.lastLossAt = o.tx.WallTimeMS()
 				o.effects.Expired++
 			}
 			o.popReference(queue, unpinned)
@@ -32,7 +32,7 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 		queue := o.oldest(true /* received */) // events that are kept only for a replay never displace undelivered ones
 		if queue == nil {
 			queue = o.oldest(false /* received */)
-			o.lastLossAt = o.tx.Day()
+			o.lastLossAt = o.tx.WallTimeMS()
 			o.effects.Overflowed++
 		}
 		o.popReference(queue, unpinned)

@@ -23,7 +23,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A Roster holds the members of one room. The zero value is empty.
+// A Roster contains the members of one room. The zero value is empty.
 type Roster struct {
 	edges      map[uint64]uint32 // number of sessions, > 0, by edge incarnation
 	users      map[string]*user  // nil while countsOnly

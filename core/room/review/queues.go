@@ -50,7 +50,7 @@ type Event struct {
 	Actor, Reason string
 }
 
-// Queues holds the review queues of a shard.
+// Queues contains the review queues of a shard.
 type Queues struct {
 	WaitingLimit, DecidedLimit uint64 // MaxWaiting and MaxDecided, except in tests
 
@@ -116,7 +116,7 @@ func (q *Queues) Decide(m *rpc.Moderate, old, next *rpc.StoredReview, state stri
 	item := next.Item
 	item.State = state
 	item.DecidedBy = q.tx.Actor(m)
-	item.DecidedMs = q.tx.Day()
+	item.DecidedMs = q.tx.WallTimeMS()
 	item.DecisionReason = q.tx.Reason(m)
 	// Rooms see only the role of an operator. The name is stored separately, for other operators.
 	if item.DecidedBy != m.Actor {
@@ -150,7 +150,7 @@ func (q *Queues) addItem(m *rpc.Moderate, stored *rpc.StoredReview, res *rpc.Res
 
 	item.Id = q.totals.number + 1
 	item.State = protocol.StateWaiting
-	item.TimeMs = q.tx.Day()
+	item.TimeMs = q.tx.WallTimeMS()
 	stored.TextUntil = q.tx.Time + int64(q.policies.Match(m.Room).RetainAgeMs)
 	q.replaceItem(m.Room, nil, stored)
 	res.Item = item

@@ -30,9 +30,9 @@ func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (strongest 
 	case strongest.GetUntilMs() == 0: // there is no sanction, or it lasts until it is lifted
 		return strongest, 0
 	case strongest.Rooms != "":
-		// A pattern's sanction ends by the wall clock (tx.Day), not by this shard's own clock (tx.Time). It applies until
-		// the control shard has removed it, so report at least 1 ms: 0 would mean that it has no end.
-		return strongest, max(strongest.UntilMs-t.tx.Day(), 1)
+		// A pattern's sanction ends by the wall clock (tx.WallTimeMS), not by this shard's own clock (tx.Time). It
+		// applies until the control shard has removed it, so report at least 1 ms: 0 would mean that it has no end.
+		return strongest, max(strongest.UntilMs-t.tx.WallTimeMS(), 1)
 	}
 	return strongest, strongest.End() - t.tx.Time
 }

@@ -35,7 +35,7 @@ type Observer interface {
 	SanctionChanged(room string, x *rpc.Sanction, given bool, actor, reason string)
 }
 
-// A Table holds the sanctions of a shard.
+// A Table contains the sanctions of a shard.
 type Table struct {
 	RoomLimit  int // MaxSanctions, except in tests
 	ShardLimit int // MaxShardSanctions, except in tests
@@ -50,7 +50,7 @@ type Table struct {
 	patterns patterns
 }
 
-// moderation holds the sanctions and the slow mode of one name.
+// moderation contains the sanctions and the slow mode of one name.
 type moderation struct {
 	container.Handle
 	name  string
@@ -86,7 +86,7 @@ func (t *Table) sanctionOf(m *rpc.Moderate) *rpc.Sanction {
 		// The end is kept by two clocks. UntilMs is the wall-clock time that users see. OverMs is the same moment by the
 		// shard's own clock, which decides the expiry. It is left at 0 if the two agree.
 		endsAt := t.tx.Time + int64(m.DurationMs)
-		sanction.UntilMs = t.tx.Clock.Of(endsAt)
+		sanction.UntilMs = t.tx.Clock.WallTimeMS(endsAt)
 		if sanction.UntilMs != endsAt {
 			sanction.OverMs = endsAt
 		}

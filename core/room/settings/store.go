@@ -29,7 +29,7 @@ type Observer interface {
 	SettingsChanged(room string, next *rpc.RoomSettings, actor string, fields []string)
 }
 
-// A Store holds the settings of a shard.
+// A Store contains the settings of a shard.
 type Store struct {
 	Limit int // MaxNames, except in tests
 

@@ -34,7 +34,7 @@ func (c *cooldown) Before(other *cooldown) bool {
 
 func (c *cooldown) storeKey() []byte { return append([]byte{keyspace.Cooldown}, c.key...) }
 
-// A Table holds the cooldowns of a shard, by rpc.UserInRoom. Some may have ended, and wait to be removed.
+// A Table contains the cooldowns of a shard, by rpc.UserInRoom. Some may have ended, and wait to be removed.
 type Table struct {
 	Limit int // MaxCooldowns, except in tests
 

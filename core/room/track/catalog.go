@@ -52,7 +52,7 @@ type entry struct {
 	seq    uint64
 	author uint64 // a hash of the sender
 	at     uint32 // the position in the video, in ms
-	rank   uint32 // pseudorandom; a response that cannot hold all comments prefers the lowest ranks
+	rank   uint32 // pseudorandom; a response that cannot contain all comments prefers the lowest ranks
 }
 
 // entries are ordered by position.

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A video may have more comments than a response can hold. Thinning chooses a sample that is spread over the video,
+// A video may have more comments than a response can contain. Thinning chooses a sample that is spread over the video,
 // and changes little when comments are added.
 
 const (

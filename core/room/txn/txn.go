@@ -24,9 +24,9 @@ type Tx struct {
 	Batch machine.Batch
 
 	Index uint64
-	Time  int64       // the shard's time in ms, used for all decisions; never decreases, and is at most MaxTime
-	Clock machine.Day // converts the shard's time to the time of day
-	Level uint32      // at least 1
+	Time  int64             // the shard's time in ms, used for all decisions; never decreases, and is at most MaxTime
+	Clock machine.WallClock // converts the shard's time to wall-clock time
+	Level uint32            // at least 1
 
 	// Urgent is set if all writes must be in the store before the next entry, because that may read them.
 	Urgent bool
@@ -37,8 +37,8 @@ type Tx struct {
 	written map[string][]byte // by Write, in this entry; nil: deleted
 }
 
-// Day returns the entry's time of day, which is the time that users see.
-func (tx *Tx) Day() int64 { return tx.Clock.Of(tx.Time) }
+// WallTimeMS returns the entry's wall-clock time, which is the time that users see.
+func (tx *Tx) WallTimeMS() int64 { return tx.Clock.WallTimeMS(tx.Time) }
 
 // Expired reports whether a deadline has passed. 0 is no deadline.
 func (tx *Tx) Expired(deadline int64) bool { return deadline != 0 && tx.Time > deadline }

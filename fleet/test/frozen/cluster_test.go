@@ -73,7 +73,7 @@ func (s *cluster) startCore(data string, age time.Duration) {
 	cfg.Node, cfg.Data, cfg.Listen, cfg.TLS = nodeName, data, s.core, s.file("core")
 	cfg.Survive, cfg.Heartbeat = "zone", 200*time.Millisecond
 	cfg.LevelAfter = 0 // so that the data is also converted to the newest formats
-	clock := replica.Clock{Day: func() time.Time { return time.Now().Add(-age) }}
+	clock := replica.Clock{Wall: func() time.Time { return time.Now().Add(-age) }}
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		if address != s.core {
 			return nil, fmt.Errorf("%s is the node's former address, which another program may use now", address)

@@ -1,5 +1,5 @@
-// Package plan decides where rooms and shards should be: which reshards the policies and placements need, and which nodes
-// should have each shard. It is pure. core/reshard carries its decisions out.
+// Package plan decides where rooms and shards should be: which splits the policies and placements need, and which nodes
+// should have each shard. It is pure. core/layout carries its decisions out.
 package plan
 
 import (
@@ -15,7 +15,7 @@ import (
 type Change struct {
 	Shard     uint32
 	Placement string
-	Reshard   *rpc.Cut // nil: the whole shard is reassigned. A split has no To yet
+	Split     *rpc.Cut // nil: the whole shard is reassigned. A split that creates a shard has no To yet
 }
 
 // Changes returns the changes that are needed now, the most urgent first. Each one may make others needed or needless.
@@ -71,7 +71,7 @@ func namesByShard(state *rpc.ControlState) (map[uint32][]string, error) {
 		}
 	}
 
-	all, err := samplesWithReshards(state, patterns)
+	all, err := samplesWithSplits(state, patterns)
 	names := map[uint32][]string{}
 	for _, name := range all {
 		for _, shard := range shardsLike(state, name) {
@@ -87,15 +87,15 @@ func weightsOf(state *rpc.ControlState) map[uint32]float64 {
 	for _, shard := range rpc.FirstShards(state) {
 		weights[shard] = 1
 	}
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		// A reshard by hash moves a share of the weight. One by patterns (Share is 0) moves names of every hash, so the
+	for _, split := range state.GetRoutes().GetCuts() {
+		// A split by hash moves a share of the weight. One by patterns (Share is 0) moves names of every hash, so the
 		// target gains the source's whole weight, and the source keeps it too.
-		moved := weights[reshard.GetFrom()]
-		if reshard.GetShare() != 0 {
-			moved *= float64(reshard.GetShare()) / (1 << 32)
-			weights[reshard.GetFrom()] -= moved
+		moved := weights[split.GetFrom()]
+		if split.GetShare() != 0 {
+			moved *= float64(split.GetShare()) / (1 << 32)
+			weights[split.GetFrom()] -= moved
 		}
-		weights[reshard.GetTo()] += moved
+		weights[split.GetTo()] += moved
 	}
 	return weights
 }
@@ -118,17 +118,17 @@ func strayNames(state *rpc.ControlState, shard uint32, names []string, weights m
 			return []Change{{Shard: shard, Placement: name}}
 		default:
 			// Only some rooms move. They go to the placement's smallest shard, or to a new one if it has none yet.
-			reshard := &rpc.Cut{From: shard, Split: len(p.GetShards()) == 0, Rules: neededRules(rpc.PlacementRules(policies, name), names)}
-			if !reshard.Split {
-				reshard.To = slices.MinFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
+			split := &rpc.Cut{From: shard, Split: len(p.GetShards()) == 0, Rules: neededRules(rpc.PlacementRules(policies, name), names)}
+			if !split.Split {
+				split.To = slices.MinFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
 			}
-			changes = append(changes, Change{shard, name, reshard})
+			changes = append(changes, Change{shard, name, split})
 		}
 	}
 	return changes
 }
 
-// neededRules leaves out the rules that make no difference for the names. A reshard stays in the routes for ever, and edges
+// neededRules leaves out the rules that make no difference for the names. A split stays in the routes for ever, and edges
 // go through its rules for each message.
 func neededRules(rules []*rpc.CutRule, names []string) []*rpc.CutRule {
 	needed := map[*rpc.CutRule]bool{}

@@ -10,9 +10,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A shard whose time has followed a clock that was a day ahead stays ahead. People must still see the correct time of
-// day, and durations must be correct.
-func TestTimestampsUseTimeOfDay(t *testing.T) {
+// A shard whose time has followed a clock that was a day ahead stays ahead. People must still see the correct
+// wall-clock time, and durations must be correct.
+func TestTimestampsUseWallClock(t *testing.T) {
 	const (
 		today    = int64(1_800_000_000_000)
 		ahead    = 24 * 3600 * 1000
@@ -22,15 +22,15 @@ func TestTimestampsUseTimeOfDay(t *testing.T) {
 	r := newReplica()
 	mute := &rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "mute", User: "v", DurationMs: uint64(10 * minute)}
 	before := r.must(tomorrow, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 60_000), publish("a", "u", "k1", "one")))
-	if got := before.Sections[0].Results[1].TimeMs; got != tomorrow {
-		t.Fatalf("an entry without a time of day has the time %s", time.UnixMilli(got).UTC())
+	if got := before.EdgeBatches[0].Results[1].TimeMs; got != tomorrow {
+		t.Fatalf("an entry without a wall-clock time has the time %s", time.UnixMilli(got).UTC())
 	}
 	if page, err := msglog.History(&r.store, info(t, r, "a").View, 0, 0, 0, false); err != nil || protocol.RecordTime(page.Records) != tomorrow {
 		t.Errorf("its message has another time: %v", err)
 	}
 
-	after := r.must(tomorrow+1, day(today), fromEdge(laneAt{edge: 1, generation: 1, first: 3}, publish("a", "u", "k2", "two"), moderate(mute), publish("a", "u", "k1", "one")))
-	results := after.Sections[0].Results
+	after := r.must(tomorrow+1, wallTime(today), fromEdge(laneAt{edge: 1, generation: 1, first: 3}, publish("a", "u", "k2", "two"), moderate(mute), publish("a", "u", "k1", "one")))
+	results := after.EdgeBatches[0].Results
 	checkEqual(t, "time of the new message", results[0].TimeMs, today)
 	checkEqual(t, "time of the mute", results[1].TimeMs, today)
 	checkEqual(t, "time of the retried message", results[2].TimeMs, tomorrow)
@@ -51,7 +51,7 @@ func TestTimestampsUseTimeOfDay(t *testing.T) {
 		t.Errorf("the room was active at %s", time.UnixMilli(i.ActiveMS).UTC())
 	}
 
-	// The time of day goes back by an hour, and a replica is loaded from the store.
+	// The wall clock goes back by an hour, and a replica is loaded from the store.
 	loaded := &replica{Shard: room.New(1), store: *r.store.Clone(), index: r.index}
 	if err := loaded.Load(&loaded.store); err != nil {
 		t.Fatal(err)
@@ -60,8 +60,8 @@ func TestTimestampsUseTimeOfDay(t *testing.T) {
 		speak := func(after int64, key string) *rpc.Result {
 			t.Helper()
 			at := tomorrow + 1 + after
-			e := r.must(at, day(today+after-60*minute), fromEdge(laneAt{edge: 1, generation: uint64(2 + after), first: 1}, lease("e", 600_000), publish("a", "v", key, "may I?")))
-			return e.Sections[0].Results[1]
+			e := r.must(at, wallTime(today+after-60*minute), fromEdge(laneAt{edge: 1, generation: uint64(2 + after), first: 1}, lease("e", 600_000), publish("a", "v", key, "may I?")))
+			return e.EdgeBatches[0].Results[1]
 		}
 		if got := speak(10*minute-1, "k3"); protocol.Code(got.Code) != protocol.Muted || got.RetryAfterMs != 1 {
 			t.Errorf("1 ms before the mute ends: %v", got)

@@ -1,4 +1,4 @@
-package reshard
+package layout
 
 import (
 	"context"
@@ -116,8 +116,8 @@ func callLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlSt
 const electionPoll = 250 * time.Millisecond
 
 // followElection wraps a request for callEach, so that followers are asked again as long as some node has not responded.
-// The silent node may be a leader that was cut off, and a follower may be elected in its place. Without the retries, rooms
-// in the middle of a handover would wait for the call's timeout.
+// The silent node may be a leader that was partitioned, and a follower may be elected in its place. Without the
+// retries, rooms in the middle of a reassignment would wait for the call's timeout.
 func followElection(nodeCount int, request func(context.Context, Peer) error) func(context.Context, int, Peer) error {
 	var inFlight atomic.Int64
 	inFlight.Store(int64(nodeCount))

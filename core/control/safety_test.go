@@ -22,7 +22,7 @@ func TestMalformedRecordsAreNotLoaded(t *testing.T) {
 	}
 }
 
-// A commit replaces a shard for good, so only the recovery that holds the reservation may make it.
+// A commit replaces a shard for good, so only the recovery that has the reservation may make it.
 func TestRecoveryNeedsItsReservation(t *testing.T) {
 	r := newReplica()
 	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)))

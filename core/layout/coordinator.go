@@ -1,9 +1,9 @@
-// Package reshard carries out the placements: it splits shards, and moves their replicas. A Coordinator works on control's
+// Package layout carries out the placements: it splits shards, and moves their replicas. A Coordinator works on control's
 // leader, and a Reconciler on every node. core/plan decides what is needed.
 //
 // Every step may be repeated, and is recorded in control before the next one. So a new leader goes on where the old one
 // stopped. In a cluster without a layout, nothing here does anything.
-package reshard
+package layout
 
 import (
 	"context"
@@ -38,12 +38,12 @@ const (
 
 // The jobs whose notes are shown as progress. See also moveJob.
 const (
-	reshardJob = "reshard"
+	splitJob   = "split"
 	confineJob = "confine"
 	controlJob = "control"
 )
 
-// A Coordinator does the work of control's leader. Reshards, moves and the checks of confinement each have a goroutine, and
+// A Coordinator does the work of control's leader. Splits, moves and the checks of confinement each have a goroutine, and
 // so has each shard that moves: a region that is partitioned delays only its own steps.
 type Coordinator struct {
 	// Set by NewCoordinator, never changed.
@@ -114,7 +114,7 @@ func (c *Coordinator) lead(ctx context.Context) {
 	c.notes = map[string]*note{}
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	jobs.Go(func() { c.repeat(ctx, reshardJob, c.reshard) })
+	jobs.Go(func() { c.repeat(ctx, splitJob, c.advanceSplit) })
 	jobs.Go(func() { c.repeat(ctx, confineJob, c.confine) })
 	jobs.Go(func() { c.repeat(ctx, controlJob, c.spreadControl) })
 

@@ -1,4 +1,4 @@
-package reshard
+package layout
 
 import (
 	"context"
@@ -43,8 +43,8 @@ func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
 	}
 }
 
-// nextMove returns the step for the first shard that should move to other nodes, or nil. A shard with a pending reshard is
-// resharded first, because its parts may belong on different nodes. The exception is a shard that is already leaving some
+// nextMove returns the step for the first shard that should move to other nodes, or nil. A shard with a pending split is
+// split first, because its parts may belong on different nodes. The exception is a shard that is already leaving some
 // nodes.
 func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.LayoutStep {
 	layout := state.GetLayout()
@@ -61,11 +61,11 @@ func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.Layo
 			moving++
 		}
 
-		// A reshard with a share splits a shard by hash. It delays the moves of all shards in its placement.
-		resharding := slices.ContainsFunc(changes, func(ch plan.Change) bool {
-			return ch.Shard == r.GetShard() || ch.Reshard.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
+		// A split with a share divides a shard by hash. It delays the moves of all shards in its placement.
+		splitting := slices.ContainsFunc(changes, func(ch plan.Change) bool {
+			return ch.Shard == r.GetShard() || ch.Split.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
 		})
-		if layout.GetPlanned().GetCut().GetFrom() == r.GetShard() || resharding && len(r.GetLeaving()) == 0 {
+		if layout.GetPlanned().GetCut().GetFrom() == r.GetShard() || splitting && len(r.GetLeaving()) == 0 {
 			continue
 		}
 
@@ -108,8 +108,8 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 	}
 
 	due := !r.GetSettled() || time.Since(m.checked) >= checkEvery
-	resharding := layout.GetPlanned().GetCut().GetFrom() == m.shard
-	if due && !layout.GetPaused() && !resharding {
+	splitting := layout.GetPlanned().GetCut().GetFrom() == m.shard
+	if due && !layout.GetPaused() && !splitting {
 		if pending := m.settle(ctx, state, r); pending != nil {
 			return pending
 		}

@@ -17,12 +17,12 @@ type Health struct {
 // Unfit reports whether a follower should ask not to be made the leader.
 func (h Health) Unfit() bool { return h != Health{} }
 
-// A HandOver is a way in which a leader gives up its role.
-type HandOver int
+// A StepDown is a way in which a leader gives up its role.
+type StepDown int
 
 const (
 	// Stay means that the leader keeps its role.
-	Stay HandOver = iota
+	Stay StepDown = iota
 	// Transfer is Raft's leadership transfer.
 	Transfer
 	// ForceElection tells FasterVoter, if there is one, to start an election. A transfer would wait for the leader's
@@ -30,8 +30,8 @@ const (
 	ForceElection
 )
 
-// HandOver decides whether Self, which leads, gives up that role.
-func (g Group) HandOver(self Health) HandOver {
+// StepDown decides whether Self, which leads, gives up that role.
+func (g Group) StepDown(self Health) StepDown {
 	switch {
 	case self.WriteHangs:
 		return ForceElection
@@ -110,7 +110,7 @@ type Target struct {
 func (g Group) Target(id string, selfNearlyFull bool) (Target, bool) {
 	target := Target{self: g.Self, id: id}
 
-	// If all disks are nearly full, no voter is fit. A shutdown or a removal must still be able to hand over.
+	// If all disks are nearly full, no voter is fit. A shutdown or a removal must still be able to transfer the leadership.
 	target.acceptsUnfit = selfNearlyFull && !g.HasFitVoter()
 
 	// A slow voter is taken only if it is asked for, or if there is no other.

@@ -8,16 +8,16 @@ import (
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/reshard"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// startResharding begins the work on the layout, with the opened replicas.
-func (s *Server) startResharding() {
-	s.reconciler = reshard.NewReconciler(s.node, s.shards, s.peers, s.catchUpWithControl, s.log)
+// startLayout begins the work on the layout, with the opened replicas.
+func (s *Server) startLayout() {
+	s.reconciler = layout.NewReconciler(s.node, s.shards, s.peers, s.catchUpWithControl, s.log)
 	s.wg.Go(func() { s.reconciler.Run(s.ctx) })
 	s.wg.Go(func() { s.coordinator.Run(s.ctx) })
 }
@@ -72,7 +72,7 @@ func (o operatorService) RequestSplit(ctx context.Context, req *rpc.SplitShard) 
 	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: proto.CloneOf(req)}})
 }
 
-// SetLayoutPaused pauses or resumes the reshards and moves.
+// SetLayoutPaused pauses or resumes the splits and moves.
 func (o operatorService) SetLayoutPaused(ctx context.Context, req *rpc.PauseLayout) (*rpc.ControlResult, error) {
 	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseLayout{PauseLayout: proto.CloneOf(req)}})
 }

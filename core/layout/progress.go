@@ -1,4 +1,4 @@
-package reshard
+package layout
 
 import (
 	"cmp"
@@ -59,7 +59,7 @@ func (n note) annotate(step string) string {
 	return step + ": " + n.text
 }
 
-// stepsOf lists the reshards and moves that a placement needs. Those that need an operator come first.
+// stepsOf lists the splits and moves that a placement needs. Those that need an operator come first.
 func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps []string, blocked bool) {
 	add := func(n note, format string, args ...any) {
 		at := len(steps)
@@ -79,25 +79,25 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 	}
 
 	planned := state.GetLayout().GetPlanned()
-	if reshard := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
-		add(c.noteOf(reshardJob), "cancelling the reshard of shard %d", reshard.GetFrom())
+	if split := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
+		add(c.noteOf(splitJob), "cancelling the split of shard %d", split.GetFrom())
 	}
 
 	for _, change := range changes {
-		// Only one reshard runs at a time, and only on a shard that is not moving.
+		// Only one split runs at a time, and only on a shard that is not moving.
 		var n note
 		switch from := planned.GetCut().GetFrom(); {
 		case planned == nil || from == change.Shard:
-			n = c.noteOf(reshardJob)
-		case c.noteOf(reshardJob).blocked:
-			n = note{text: c.noteOf(reshardJob).annotate(fmt.Sprint("waiting for shard ", from)), blocked: true}
+			n = c.noteOf(splitJob)
+		case c.noteOf(splitJob).blocked:
+			n = note{text: c.noteOf(splitJob).annotate(fmt.Sprint("waiting for shard ", from)), blocked: true}
 		}
 		if r := rpc.ReplicasOf(state, change.Shard); !r.GetSettled() && planned == nil {
 			n = c.noteOf(moveJob(change.Shard))
 		}
 
 		switch {
-		case change.Placement == p.GetName() && change.Reshard.GetShare() != 0:
+		case change.Placement == p.GetName() && change.Split.GetShare() != 0:
 			add(n, "splitting shard %d", change.Shard)
 		case change.Placement == p.GetName():
 			add(n, "taking its rooms from shard %d", change.Shard)
@@ -136,7 +136,7 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (fir
 		for _, node := range rpc.Holders(state, shards.ControlID) {
 			if !slices.Contains(p.GetRegions(), node.GetRegion()) {
 				outside = append(outside, node)
-			} else if hasReshardedShard(state, node.GetId()) {
+			} else if hasSplitShard(state, node.GetId()) {
 				inside = append(inside, node)
 			}
 		}
@@ -168,6 +168,6 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (fir
 	return firstPending
 }
 
-func hasReshardedShard(state *rpc.ControlState, node string) bool {
-	return slices.ContainsFunc(state.GetRoutes().GetCuts(), func(reshard *rpc.Cut) bool { return rpc.ReplicasOf(state, reshard.GetFrom()).Holds(node) })
+func hasSplitShard(state *rpc.ControlState, node string) bool {
+	return slices.ContainsFunc(state.GetRoutes().GetCuts(), func(split *rpc.Cut) bool { return rpc.ReplicasOf(state, split.GetFrom()).Holds(node) })
 }

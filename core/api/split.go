@@ -29,12 +29,12 @@ func (p peerService) DecideCut(ctx context.Context, req *rpc.CutShard) (*rpc.Res
 }
 
 // PrepareSplit starts or continues this node's early copy.
-func (p peerService) PrepareSplit(_ context.Context, reshard *rpc.Cut) (*rpc.StepResult, error) {
-	shard := p.s.shards.RoomShard(reshard.GetFrom())
+func (p peerService) PrepareSplit(_ context.Context, split *rpc.Cut) (*rpc.StepResult, error) {
+	shard := p.s.shards.RoomShard(split.GetFrom())
 	if shard == nil {
 		return &rpc.StepResult{Waiting: "opening the shard"}, nil
 	}
-	res, err := shard.PrepareSplit(reshard)
+	res, err := shard.PrepareSplit(split)
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}

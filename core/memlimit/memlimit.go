@@ -1,7 +1,7 @@
-// Package memguard compares the memory of a core node with its budget, and says what the node has no memory for.
+// Package memlimit compares the memory of a core node with its budget, and says what the node has no memory for.
 // It only measures: the leaders of the shards refuse that, through their logs. It never stops a node, so existing
 // data opens whatever the budget is. See docs/adr/0089-a-leader-refuses-new-rooms-for-its-voters.md.
-package memguard
+package memlimit
 
 import (
 	"context"
@@ -40,7 +40,7 @@ const (
 // Memory is measured every measureEvery, or every relaxedEvery while less than a quarter of the budget is used.
 const measureEvery, relaxedEvery = 250 * time.Millisecond, time.Second
 
-// Config says what a Guard measures.
+// Config says what a Monitor measures.
 type Config struct {
 	Budget int64 // of the process, in bytes; 0: only measure
 	// Shared says that an edge runs in this process too. It then sets Go's memory limit, and the node's use is estimated.
@@ -51,8 +51,8 @@ type Config struct {
 	Runtime func() memory.Runtime
 }
 
-// A Guard watches the memory of one node. Any goroutine may call its methods.
-type Guard struct {
+// A Monitor watches the memory of one node. Any goroutine may call its methods.
+type Monitor struct {
 	cfg Config
 	log *slog.Logger
 
@@ -60,37 +60,37 @@ type Guard struct {
 	shortage     atomic.Int32 // an rpc.Shortage
 }
 
-// New returns a guard, which measures nothing before Run.
-func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Guard, error) {
+// New returns a monitor, which measures nothing before Run.
+func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Monitor, error) {
 	if cfg.Runtime == nil {
 		cfg.Runtime = memory.ReadRuntime
 	}
-	g := &Guard{cfg: cfg, log: log}
-	g.budget.Store(cfg.Budget)
+	m := &Monitor{cfg: cfg, log: log}
+	m.budget.Store(cfg.Budget)
 
 	used := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barrage_core_memory_used_bytes", Help: "Memory that counts against the node's budget, without garbage.",
-	}, func() float64 { return float64(g.used.Load()) })
+	}, func() float64 { return float64(m.used.Load()) })
 	budget := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barrage_core_memory_budget_bytes", Help: "The memory budget of the node; 0 if it has none.",
-	}, func() float64 { return float64(g.budget.Load()) })
-	return g, errors.Join(reg.Register(used), reg.Register(budget))
+	}, func() float64 { return float64(m.budget.Load()) })
+	return m, errors.Join(reg.Register(used), reg.Register(budget))
 }
 
 // Shortage returns what the node has no memory for.
-func (g *Guard) Shortage() rpc.Shortage { return rpc.Shortage(g.shortage.Load()) }
+func (m *Monitor) Shortage() rpc.Shortage { return rpc.Shortage(m.shortage.Load()) }
 
 // Excess returns the part of the node's memory that an edge in the same process must not count against itself. The
 // edge could not free it, so it would lock its clients out for nothing.
-func (g *Guard) Excess() int64 {
-	estimate, _ := g.cfg.Estimate()
-	return max(estimate-g.cfg.Budget/100*sharedCharged, 0)
+func (m *Monitor) Excess() int64 {
+	estimate, _ := m.cfg.Estimate()
+	return max(estimate-m.cfg.Budget/100*sharedCharged, 0)
 }
 
 // Run measures until ctx ends.
-func (g *Guard) Run(ctx context.Context) {
+func (m *Monitor) Run(ctx context.Context) {
 	var limiter *memory.Limiter
-	if g.cfg.Budget > 0 && !g.cfg.Shared {
+	if m.cfg.Budget > 0 && !m.cfg.Shared {
 		limiter = memory.NewLimiter()
 		defer limiter.Restore()
 	}
@@ -98,13 +98,13 @@ func (g *Guard) Run(ctx context.Context) {
 	tick := time.NewTicker(measureEvery)
 	defer tick.Stop()
 	for {
-		process := g.cfg.Runtime()
-		g.check(process.Live)
+		process := m.cfg.Runtime()
+		m.check(process.Live)
 		if limiter != nil {
-			limiter.Set(process.Limit(g.cfg.Budget))
+			limiter.Set(process.Limit(m.cfg.Budget))
 		}
 
-		if g.cfg.Budget == 0 || g.used.Load() < g.budget.Load()/4 {
+		if m.cfg.Budget == 0 || m.used.Load() < m.budget.Load()/4 {
 			tick.Reset(relaxedEvery)
 		} else {
 			tick.Reset(measureEvery)
@@ -119,24 +119,24 @@ func (g *Guard) Run(ctx context.Context) {
 }
 
 // check updates the state from the live memory of the process.
-func (g *Guard) check(live int64) {
-	estimate, keys := g.cfg.Estimate()
+func (m *Monitor) check(live int64) {
+	estimate, keys := m.cfg.Estimate()
 
 	// The measurement dates from the last garbage collection, so in a flood of new rooms the estimate is ahead of it.
 	used := max(live, estimate)
-	budget := g.cfg.Budget
-	if g.cfg.Shared {
+	budget := m.cfg.Budget
+	if m.cfg.Shared {
 		others := used - estimate
 		used = estimate
-		budget = max(g.cfg.Budget/100*sharedCeiling-others, g.cfg.Budget/100*sharedFloor)
+		budget = max(m.cfg.Budget/100*sharedCeiling-others, m.cfg.Budget/100*sharedFloor)
 	}
-	g.used.Store(used)
-	g.budget.Store(budget)
+	m.used.Store(used)
+	m.budget.Store(budget)
 	if budget == 0 {
 		return
 	}
 
-	wasFull := g.Shortage() != rpc.Shortage_SHORTAGE_NONE
+	wasFull := m.Shortage() != rpc.Shortage_SHORTAGE_NONE
 	percent := 100 * used / budget
 	full := percent >= fullFrom || wasFull && percent >= normalBelow
 
@@ -147,12 +147,12 @@ func (g *Guard) check(live int64) {
 	case full:
 		shortage = rpc.Shortage_SHORTAGE_ROOMS
 	}
-	g.shortage.Store(int32(shortage))
+	m.shortage.Store(int32(shortage))
 
 	switch {
 	case full && !wasFull:
-		g.log.Error("memory nearly full: rejecting new rooms, and soon the excess of messages; give this node more memory", "used_bytes", used, "budget_bytes", budget)
+		m.log.Error("memory nearly full: rejecting new rooms, and soon the excess of messages; give this node more memory", "used_bytes", used, "budget_bytes", budget)
 	case wasFull && !full:
-		g.log.Info("there is memory for new rooms again", "used_bytes", used, "budget_bytes", budget)
+		m.log.Info("there is memory for new rooms again", "used_bytes", used, "budget_bytes", budget)
 	}
 }

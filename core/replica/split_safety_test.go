@@ -17,11 +17,11 @@ type faultyRooms struct {
 	failing string
 }
 
-func (f faultyRooms) Divide(reshard *rpc.Cut, key, value []byte) (parent, child []byte, err error) {
+func (f faultyRooms) Divide(split *rpc.Cut, key, value []byte) (parent, child []byte, err error) {
 	if f.failing == "Divide" {
 		return nil, nil, errInjected
 	}
-	return f.Shard.Divide(reshard, key, value)
+	return f.Shard.Divide(split, key, value)
 }
 
 func (f faultyRooms) FinishSplit(r machine.Reader, parent, child machine.Batch) error {
@@ -55,18 +55,18 @@ func idleRooms(t *testing.T, failing string) *idleReplica {
 	eventually(t, "the first verification", r.verified.Load)
 
 	raiseLevel := &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.Level}}}
-	r.wantError(r.applySection(commands(0, 0, raiseLevel)), nil)
-	r.wantError(r.applySection(publishes(1, "text", "away", "stay")), nil)
+	r.wantError(r.applyBatch(commands(0, 0, raiseLevel)), nil)
+	r.wantError(r.applyBatch(publishes(1, "text", "away", "stay")), nil)
 	return r
 }
 
-func (r *idleReplica) applySection(section []byte) error {
-	return r.applyEntry(r.appendEntry(string(room.AppendEntry(nil, 1, section))))
+func (r *idleReplica) applyBatch(batch []byte) error {
+	return r.applyEntry(r.appendEntry(string(room.AppendEntry(nil, 1, batch))))
 }
 
 func (r *idleReplica) applySplit() error {
 	cmd := &rpc.CutShard{Cut: splitOff, FirstIndex: minStart, Members: []*rpc.ShardMember{{Id: "a", Address: r.node.cfg.Address, Voter: true}}}
-	return r.applySection(commands(0, 0, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: cmd}}))
+	return r.applyBatch(commands(0, 0, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: cmd}}))
 }
 
 func TestFailedSplitKeepsTheWholeState(t *testing.T) {
@@ -110,9 +110,9 @@ func TestSplitDoesNotReviveADeletedChild(t *testing.T) {
 func TestEarlyCopyBeginsOnlyWhenItIsSafe(t *testing.T) {
 	t.Parallel()
 	r := idleRooms(t, "")
-	wantNoCopy := func(when string, reshard *rpc.Cut) {
+	wantNoCopy := func(when string, split *rpc.Cut) {
 		t.Helper()
-		_, _ = r.PrepareSplit(reshard)
+		_, _ = r.PrepareSplit(split)
 
 		r.unstored.mu.Lock()
 		defer r.unstored.mu.Unlock()
@@ -155,7 +155,7 @@ func TestEarlyCopyIsDroppedIfItMissesAWrite(t *testing.T) {
 	r := idleRooms(t, "Divide")
 	r.wantError(r.beginCopy(r.machine.(machine.Splitting), splitOff), nil)
 	r.unstored.copy.complete = true
-	r.wantError(r.applySection(publishes(1, "later", "away")), nil)
+	r.wantError(r.applyBatch(publishes(1, "later", "away")), nil)
 
 	r.wantError(r.storeApplied(), nil)
 

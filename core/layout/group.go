@@ -1,4 +1,4 @@
-package reshard
+package layout
 
 import (
 	"cmp"
@@ -125,7 +125,7 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 		}
 	}
 
-	// A leader that is to go hands over first. Its successor gets the next call.
+	// A leader that is to go transfers its leadership first. Its successor gets the next call.
 	leader, _, _ := shard.Leader()
 	if slices.ContainsFunc(extra, func(p replica.Peer) bool { return p.ID == leader }) {
 		to := shard.Preferred(slices.DeleteFunc(slices.Clone(wanted), func(p replica.Peer) bool { return !p.Voter }))

@@ -159,7 +159,7 @@ func TestWriteThatHangsIsFatal(t *testing.T) {
 	})
 	hanging.Store(true)
 	responded := make(chan response, 1)
-	m.Shard(1).Submit(tallySection("x"), func(i int, e any, err error) { responded <- response{i, e, err} })
+	m.Shard(1).Submit(tallyBatch("x"), func(i int, e any, err error) { responded <- response{i, e, err} })
 	eventually(t, "the write to hang", hangs.Load)
 	eventually(t, "the hanging write to be noticed", func() bool { return len(m.fatal) > 0 })
 	if err := <-m.fatal; !strings.Contains(err.Error(), "hanging") {
@@ -167,22 +167,22 @@ func TestWriteThatHangsIsFatal(t *testing.T) {
 	}
 
 	// While the write hangs, the queue is bounded.
-	big := tallySection(string(make([]byte, MaxSection/2)))
+	big := tallyBatch(string(make([]byte, MaxCommandBatch/2)))
 	refused := make(chan error, 100)
 	for range 2*maxPending/len(big) + 2 {
 		m.Shard(1).Submit(big, func(_ int, _ any, err error) { refused <- err })
 	}
 	if err := <-refused; !errors.Is(err, ErrOverloaded) {
-		t.Fatalf("a section above the limit: %v", err)
+		t.Fatalf("a batch above the limit: %v", err)
 	}
 	close(hang)
 	<-responded
 }
 
-func TestSectionThatIsTooLargeIsRefused(t *testing.T) {
+func TestBatchThatIsTooLargeIsRefused(t *testing.T) {
 	t.Parallel()
 	_, m := one(t, nil)
-	if a := submit(m, 1, string(make([]byte, MaxSection))); !errors.Is(a.err, ErrTooLarge) {
+	if a := submit(m, 1, string(make([]byte, MaxCommandBatch))); !errors.Is(a.err, ErrTooLarge) {
 		t.Fatal(a.err)
 	}
 }
@@ -193,11 +193,11 @@ func TestPoisonStopsTheReplicaAndIsNotSkipped(t *testing.T) {
 		codec := cfg.Codec
 		cfg.Codec = func(s uint32) Codec {
 			k := codec(s)
-			k.Frame = func(dst []byte, ms int64, sections []byte) []byte {
-				if bytes.Contains(sections, []byte("poison")) {
+			k.Frame = func(dst []byte, ms int64, batches []byte) []byte {
+				if bytes.Contains(batches, []byte("poison")) {
 					return append(dst, "short"...)
 				}
-				return tallyFrame(dst, ms, sections)
+				return tallyFrame(dst, ms, batches)
 			}
 			return k
 		}
@@ -209,7 +209,7 @@ func TestPoisonStopsTheReplicaAndIsNotSkipped(t *testing.T) {
 	}
 	t.Log(<-m.fatal)
 	if a := submit(m, 1, "good again"); a.err == nil {
-		t.Fatal("applied a section after an entry that could not be applied")
+		t.Fatal("applied a batch after an entry that could not be applied")
 	}
 	if got := m.Shard(1).AppliedIndex(); got != before {
 		t.Fatalf("the last applied entry is %d, want %d", got, before)
@@ -291,15 +291,15 @@ func TestStoppingReplicaCompletesItsProposals(t *testing.T) {
 	responses := make(chan error, n)
 	for i := range n { // one entry each; Raft has committed most of them, but they are not applied
 		before := m.Shard(1).raft.CommitIndex()
-		m.Shard(1).Submit(tallySection(fmt.Sprint(i)), func(_ int, _ any, err error) { responses <- err })
-		eventually(t, "a separate entry for the section", func() bool { return m.Shard(1).raft.CommitIndex() > before })
+		m.Shard(1).Submit(tallyBatch(fmt.Sprint(i)), func(_ int, _ any, err error) { responses <- err })
+		eventually(t, "a separate entry for the batch", func() bool { return m.Shard(1).raft.CommitIndex() > before })
 	}
 	<-applying
 	stopped := make(chan struct{})
 	go func() { c.stop("a"); close(stopped) }()
-	eventually(t, "the replica to refuse sections", func() bool {
+	eventually(t, "the replica to refuse batches", func() bool {
 		got := make(chan error, 1)
-		m.Shard(1).Submit(tallySection("late"), func(_ int, _ any, err error) { got <- err })
+		m.Shard(1).Submit(tallyBatch("late"), func(_ int, _ any, err error) { got <- err })
 		select {
 		case err := <-got: // a refusal is immediate
 			return errors.Is(err, ErrClosed)
@@ -329,7 +329,7 @@ func TestLeaderTicksWhenMachineIsDue(t *testing.T) {
 		codec := cfg.Codec
 		cfg.Codec = func(s uint32) Codec {
 			k := codec(s)
-			k.Tick = func() []byte { ticks.Add(1); return tallySection("tick") }
+			k.Tick = func() []byte { ticks.Add(1); return tallyBatch("tick") }
 			return k
 		}
 	})

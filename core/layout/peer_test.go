@@ -1,4 +1,4 @@
-package reshard
+package layout
 
 import (
 	"context"
@@ -22,9 +22,9 @@ func TestCallFollowsElection(t *testing.T) {
 		silent, elected string
 		least, most     time.Duration
 	}{
-		"the leader is cut off": {silent: "c2", elected: "c3", least: election, most: election + electionPoll},
-		"there is no leader":    {most: minBackoff},
-		"nobody is elected":     {silent: "c2", least: call.Timeout, most: call.Timeout},
+		"the leader is partitioned": {silent: "c2", elected: "c3", least: election, most: election + electionPoll},
+		"there is no leader":        {most: minBackoff},
+		"nobody is elected":         {silent: "c2", least: call.Timeout, most: call.Timeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

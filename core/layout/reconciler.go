@@ -1,4 +1,4 @@
-package reshard
+package layout
 
 import (
 	"context"
@@ -31,8 +31,8 @@ type Reconciler struct {
 
 	mu              sync.Mutex // guards the fields below
 	cleanRevision   uint64     // the newest layout revision whose unwanted replicas are all deleted
-	filesVersion    uint64     // increases whenever deleted data may remain: at the start, a deletion or a reshard
-	countedReshard  uint64     // the newest reshard that has increased filesVersion
+	filesVersion    uint64     // increases whenever deleted data may remain: at the start, a deletion or a split
+	countedSplit    uint64     // the newest split that has increased filesVersion
 	scrubbedVersion uint64     // filesVersion at the start of the last successful scrub
 	lastErr         error      // the error of the last deletion or scrub, or nil
 }
@@ -91,13 +91,13 @@ func (rec *Reconciler) openWanted(state *rpc.ControlState) (err error) {
 // pendingParent returns a local replica of an ancestor of shard id that has not applied its split yet, or nil. Applying
 // the split gives the new shard its initial state, so the shard must not be opened before that.
 func (rec *Reconciler) pendingParent(state *rpc.ControlState, id uint32) *replica.Shard {
-	for _, reshard := range slices.Backward(state.GetRoutes().GetCuts()) {
-		if reshard.GetSplit() && reshard.GetTo() == id {
-			if parent := rec.node.Shard(reshard.GetFrom()); parent != nil && shards.LastReshard(parent) < reshard.GetId() {
+	for _, split := range slices.Backward(state.GetRoutes().GetCuts()) {
+		if split.GetSplit() && split.GetTo() == id {
+			if parent := rec.node.Shard(split.GetFrom()); parent != nil && shards.LastSplit(parent) < split.GetId() {
 				return parent
 			}
 			// The parent may itself come from a split that is still pending on this node.
-			id = reshard.GetFrom()
+			id = split.GetFrom()
 		}
 	}
 	return nil
@@ -183,8 +183,8 @@ func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc
 	defer rec.mu.Unlock()
 
 	state := rec.shards.State()
-	if reshard := rpc.NewestReshard(state); reshard != rec.countedReshard {
-		rec.countedReshard = reshard
+	if split := rpc.NewestReshard(state); split != rec.countedSplit {
+		rec.countedSplit = split
 		rec.filesVersion = rec.filesVersion + 1
 	}
 
@@ -235,15 +235,15 @@ func (rec *Reconciler) scrubOnRequest(ctx context.Context) {
 	}
 }
 
-// scrub removes from the files what is left of deleted replicas, and of the names that reshards have taken.
+// scrub removes from the files what is left of deleted replicas, and of the names that splits have taken.
 func (rec *Reconciler) scrub(ctx context.Context, state *rpc.ControlState) error {
-	for _, reshard := range state.GetRoutes().GetCuts() {
-		shard := rec.node.Shard(reshard.GetFrom())
+	for _, split := range state.GetRoutes().GetCuts() {
+		shard := rec.node.Shard(split.GetFrom())
 		if shard == nil {
 			continue
 		}
-		if shards.LastReshard(shard) < reshard.GetId() {
-			return fmt.Errorf("its replica of shard %d has not applied the reshard yet", shard.ID())
+		if shards.LastSplit(shard) < split.GetId() {
+			return fmt.Errorf("its replica of shard %d has not applied the split yet", shard.ID())
 		}
 		if err := shard.Wipe(ctx); err != nil {
 			return fmt.Errorf("shard %d: %w", shard.ID(), err)

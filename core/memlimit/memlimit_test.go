@@ -1,4 +1,4 @@
-package memguard
+package memlimit
 
 import (
 	"log/slog"

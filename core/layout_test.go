@@ -69,8 +69,8 @@ func (c *cluster) place(change *rpc.ChangePlacement, patterns ...string) {
 
 func (c *cluster) split(shard uint32) {
 	c.t.Helper()
-	reshardBefore := rpc.NewestReshard(c.newest())
-	isNewSplit := func(reshard *rpc.Cut) bool { return reshard.GetId() > reshardBefore && reshard.GetFrom() == shard }
+	splitBefore := rpc.NewestReshard(c.newest())
+	isNewSplit := func(split *rpc.Cut) bool { return split.GetId() > splitBefore && split.GetFrom() == shard }
 
 	send := func(op rpc.OperatorClient) (*rpc.ControlResult, error) {
 		return op.RequestSplit(c.t.Context(), &rpc.SplitShard{Shard: shard})
@@ -108,7 +108,7 @@ func (c *cluster) settle() (state *rpc.ControlState) {
 	return state
 }
 
-// say publishes texts through a node, and waits until they are acknowledged. No reshard may be under way.
+// say publishes texts through a node, and waits until they are acknowledged. No split may be under way.
 func (c *cluster) say(n *node, room string, texts ...string) (results []*rpc.Result) {
 	c.t.Helper()
 	state, _ := n.State()
@@ -243,7 +243,7 @@ func TestConfinedRoomsLeaveNothingInOtherRegions(t *testing.T) {
 
 	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Voters: new(uint32(3))})
 	c.place(inJapan(3), "jp-*")
-	eventually(t, "a cut is planned", func() bool { return c.newest().GetLayout().GetLastCut() > 0 })
+	eventually(t, "a split is planned", func() bool { return c.newest().GetLayout().GetLastCut() > 0 })
 	c.restart(c.leads(shards.ControlID))
 	state := c.settle()
 	if rpc.FindPlacement(state, "tokyo").GetConfinedMs() == 0 {
@@ -309,7 +309,7 @@ func TestChangesWaitOrAreRefusedWithTheirReason(t *testing.T) {
 	refused("already being split")(op.RequestSplit(t.Context(), &rpc.SplitShard{Shard: 1}))
 	c.must(op.SetLayoutPaused(t.Context(), &rpc.PauseLayout{Paused: true}))
 	waits("paused")
-	eventually(t, "the cut is cancelled", func() bool { return c.newest().GetLayout().GetPlanned() == nil })
+	eventually(t, "the split is cancelled", func() bool { return c.newest().GetLayout().GetPlanned() == nil })
 	c.say(c.nodes[1], rooms[0], "one")
 	c.must(op.SetLayoutPaused(t.Context(), &rpc.PauseLayout{}))
 	waits("n4 does not answer")
