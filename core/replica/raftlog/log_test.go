@@ -122,3 +122,31 @@ func TestDeleteRangeObeysOptions(t *testing.T) {
 		t.Errorf("clearing the log after a snapshot: %v", err)
 	}
 }
+
+// Raft reads the term of a snapshot's last entry to send the entries after it.
+func TestTermOfEntryBeforeLogIsReadable(t *testing.T) {
+	t.Parallel()
+	opts, _ := testOptions(t)
+	g := openWithEntries(t, opts, 5)
+	if err := g.DeleteRange(1, 3); err != nil {
+		t.Fatal(err)
+	}
+
+	g.SetPreceding(EntryID{Term: 7, Index: 3})
+
+	var entry raft.Log
+	if err := g.GetLog(3, &entry); err != nil {
+		t.Fatalf("the entry before the log: %v", err)
+	}
+	if entry.Term != 7 {
+		t.Errorf("the entry before the log has term %d, want 7", entry.Term)
+	}
+
+	// Once the log has moved on, Raft must send a snapshot, and not that entry.
+	if err := g.DeleteRange(4, 4); err != nil {
+		t.Fatal(err)
+	}
+	if err := g.GetLog(3, &entry); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("an older entry: got %v, want %v", err, raft.ErrLogNotFound)
+	}
+}
