@@ -847,8 +847,40 @@ function controls(r) {
     r.state !== "lost" && button("Mark as lost", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose))
   );
 }
-function card(r, now, drill) {
+function verdict(now, service) {
   const health = now?.health ?? "unknown";
+  if (health === "down" || health === "degraded") return health;
+  if (service?.state === "degraded" || service?.state === "unknown") return service.state;
+  return health;
+}
+function acceptedPercent(service) {
+  if (!service) return null;
+  const sent = service.accepted + service.failed;
+  return sent ? Math.floor(100 * service.accepted / sent) : null;
+}
+function figures(r, now, reported) {
+  const unmeasured = reported?.state === "unknown" && reported.users === 0;
+  const service = unmeasured || now?.health === "down" ? void 0 : reported;
+  return el(
+    "dl",
+    {},
+    figure("Users", number(service?.users)),
+    figure("Messages/s", number(now?.published_per_s)),
+    figure("Messages accepted", number(acceptedPercent(service), " %")),
+    figure("New connections", number(service?.entered)),
+    figure("Refused", number(service?.refused)),
+    figure("Shed", number(service?.shed)),
+    figure("Ack p50", number(now?.latency_p50_ms, " ms")),
+    figure("Ack p90", number(service?.ack_p90_ms, " ms")),
+    figure("Chat age p90", number(service?.age_p90_ms, " ms")),
+    figure("Edges", number(now?.edges)),
+    figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
+    figure("Shards led", number(r.leads))
+  );
+}
+function card(r, now, service, drill) {
+  const health = verdict(now, service);
+  const onlyServiceIsUnknown = now?.health === "healthy" && health === "unknown";
   const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
   return el(
     "article",
@@ -861,32 +893,25 @@ function card(r, now, drill) {
       drill && tag("drill", "warn"),
       tag(r.state, r.state === "active" ? "plain" : "accent")
     ),
-    el(
-      "dl",
-      {},
-      figure("Clients", number(now?.clients)),
-      figure("Messages/s", number(now?.published_per_s)),
-      figure("Latency, p50", number(now?.latency_p50_ms, " ms")),
-      figure("Edges", number(now?.edges)),
-      figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
-      figure("Shards led", number(r.leads))
-    ),
+    figures(r, now, service),
     el(
       "ul",
       {},
       drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
       now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
+      onlyServiceIsUnknown && el("li", {}, "Its service is unknown: an edge does not report, or none is attached."),
       r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
       r.state === "draining" && el("li", {}, remaining)
     ),
     may("operator") && controls(r)
   );
 }
-function regionsPanel(regions, { source }, drill) {
+function regionsPanel(regions, { source }, status, drill) {
   const now = (r) => source.problem ? void 0 : source.data?.regions.find((a) => a.name === r.name);
-  return panel("Regions", regions, (data2) => data2.regions.map((r) => card(r, now(r), drillIn(r, drill))), {
+  const service = (r) => status.problem ? void 0 : status.data?.service.find((s) => s.region === r.name);
+  return panel("Regions", regions, (data2) => data2.regions.map((r) => card(r, now(r), service(r), drillIn(r, drill))), {
     kind: "regions",
-    sources: [regions, source]
+    sources: [regions, source, status]
   });
 }
 
@@ -898,8 +923,8 @@ var TONES2 = {
   not_recovered: "bad",
   inconclusive: "warn"
 };
-function limits({ verdict, test_clients, findings }) {
-  if (verdict === "pending") return "The verdict and the whole timeline follow after the outage.";
+function limits({ verdict: verdict2, test_clients, findings }) {
+  if (verdict2 === "pending") return "The verdict and the whole timeline follow after the outage.";
   if (findings.length === 0) return "No process has reported on this drill.";
   return !test_clients && "No test clients have reported, so lost messages and waits are not known. The command barrage drill measures them.";
 }
@@ -1078,26 +1103,7 @@ function searchPanel(life) {
 var roomsPage = (life, activity) => el("div", { class: "columns wide-first" }, searchPanel(life), busiestPanel(activity));
 
 // cluster/problems.ts
-var TONES3 = { idle: "plain", good: "good", unknown: "warn", degraded: "bad" };
-function serviceRow(service) {
-  const sent = service.accepted + service.failed;
-  const figures = [
-    number(service.users),
-    number(service.entered),
-    number(service.refused),
-    number(service.shed),
-    number(sent ? Math.floor(100 * service.accepted / sent) : null, " %"),
-    number(service.ack_p90_ms, " ms"),
-    number(service.age_p90_ms, " ms")
-  ];
-  const unmeasured = service.state === "unknown" && service.users === 0;
-  const shown = figures.map((figure2) => unmeasured ? number(null) : figure2);
-  return { key: service.region, cells: [service.region, tag(service.state, TONES3[service.state]), ...shown] };
-}
-function drawService({ service }) {
-  const headings = ["Region", "Service", "Users", "Got in", "Refused", "Shed", "Messages accepted", "Ack p90", "Chat age p90"];
-  return [table(headings, service.map(serviceRow), "Unknown: no edge is attached.")];
-}
+var watchStatus = (life) => new Source(life, 2 * SECOND, () => get("v1/problems"));
 function drawProblems({ survives: survives2, problems }) {
   const rows = problems.map((p) => ({
     key: JSON.stringify(p),
@@ -1109,21 +1115,17 @@ function drawProblems({ survives: survives2, problems }) {
   }));
   return [note(`The cluster survives ${survives2}.`), table(["Where", "Cause", "Runbook"], rows, "No problems.")];
 }
-function statusPanels(life) {
-  const summary = new Source(life, 2 * SECOND, () => get("v1/problems"));
-  return { service: panel("What users experience", summary, drawService), problems: panel("Problems", summary, drawProblems) };
-}
+var problemsPanel = (status) => panel("Problems", status, drawProblems);
 
 // cluster/overview.ts
 function overviewPage(life, activity) {
   const regions = watchRegions(life);
   const drill = watchDrill(life);
-  const status = statusPanels(life);
+  const status = watchStatus(life);
   const results = el("a", { href: "#/drills" }, "Results");
   return [
-    status.service,
-    regionsPanel(regions, activity, drill),
-    status.problems,
+    regionsPanel(regions, activity, status, drill),
+    problemsPanel(status),
     graphsPanel(activity),
     el("div", { class: "columns" }, busiestPanel(activity), drillsPanel("Drills", drill, regions, results))
   ];
@@ -1752,11 +1754,11 @@ function spamRule(rule, label) {
     view: el("div", { class: "rule", role: "group", "aria-label": `Rule ${rule}` }, field(label, action), details2),
     read() {
       if (!action.value) return [];
-      const verdict = rule === "hits" && action.value === "block" ? void 0 : action.value;
+      const verdict2 = rule === "hits" && action.value === "block" ? void 0 : action.value;
       return [
         {
           rule,
-          action: verdict,
+          action: verdict2,
           limit: limit.value === "" ? void 0 : Number(limit.value),
           window_ms: toMs(span.value),
           mute_ms: toMs(mute.value),

@@ -1,11 +1,12 @@
 // What users experience, and everything that needs an operator, as "barrage status" shows them.
 import { get } from "../api.ts";
 import { el } from "../ui/dom.ts";
-import { capital, number, SECOND } from "../ui/format.ts";
+import { capital, SECOND } from "../ui/format.ts";
 import { panel, Source } from "../ui/live.ts";
-import { note, type Tone, table, tag } from "../ui/parts.ts";
+import { note, table } from "../ui/parts.ts";
 
-interface RegionService {
+/** What the users of a region experience. The counts cover the last 15 s. */
+export interface RegionService {
   region: string;
   state: "idle" | "good" | "unknown" | "degraded";
   users: number;
@@ -24,30 +25,9 @@ interface Summary {
   problems: { kind: string; region?: string; source?: string; cause: string; runbook: string }[];
 }
 
-const TONES: Record<RegionService["state"], Tone> = { idle: "plain", good: "good", unknown: "warn", degraded: "bad" };
+export type Status = Source<Summary>;
 
-function serviceRow(service: RegionService) {
-  const sent = service.accepted + service.failed;
-  const figures = [
-    number(service.users),
-    number(service.entered),
-    number(service.refused),
-    number(service.shed),
-    number(sent ? Math.floor((100 * service.accepted) / sent) : null, " %"),
-    number(service.ack_p90_ms, " ms"),
-    number(service.age_p90_ms, " ms"),
-  ];
-
-  // Without any report, a zero would look like a measurement.
-  const unmeasured = service.state === "unknown" && service.users === 0;
-  const shown = figures.map((figure) => (unmeasured ? number(null) : figure));
-  return { key: service.region, cells: [service.region, tag(service.state, TONES[service.state]), ...shown] };
-}
-
-function drawService({ service }: Summary) {
-  const headings = ["Region", "Service", "Users", "Got in", "Refused", "Shed", "Messages accepted", "Ack p90", "Chat age p90"];
-  return [table(headings, service.map(serviceRow), "Unknown: no edge is attached.")];
-}
+export const watchStatus = (life: AbortSignal): Status => new Source(life, 2 * SECOND, () => get<Summary>("v1/problems"));
 
 function drawProblems({ survives, problems }: Summary) {
   const rows = problems.map((p) => ({
@@ -61,7 +41,4 @@ function drawProblems({ survives, problems }: Summary) {
   return [note(`The cluster survives ${survives}.`), table(["Where", "Cause", "Runbook"], rows, "No problems.")];
 }
 
-export function statusPanels(life: AbortSignal) {
-  const summary = new Source(life, 2 * SECOND, () => get<Summary>("v1/problems"));
-  return { service: panel("What users experience", summary, drawService), problems: panel("Problems", summary, drawProblems) };
-}
+export const problemsPanel = (status: Status) => panel("Problems", status, drawProblems);

@@ -1,4 +1,4 @@
-// The regions: their health, their state, and the dialogs that change the state.
+// The regions: their health, what their users experience, their state, and the dialogs that change the state.
 import { change, get } from "../api.ts";
 import { may } from "../session.ts";
 import { ask } from "../ui/dialog.ts";
@@ -8,6 +8,7 @@ import { panel, Source } from "../ui/live.ts";
 import { button, buttons, check, field, figure, input, note, type Tone, tag } from "../ui/parts.ts";
 import type { Activity, RegionActivity } from "./activity.ts";
 import { type CurrentDrill, drillIn } from "./drills.ts";
+import type { RegionService, Status } from "./problems.ts";
 
 export interface Region {
   name: string;
@@ -31,7 +32,9 @@ export const watchRegions = (life: AbortSignal): Regions =>
     ({ problem }) => problem && `${capital(problem)}. This is the last known state.`,
   );
 
-const TONES: Record<RegionActivity["health"], Tone> = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
+type Health = RegionActivity["health"];
+
+const TONES: Record<Health, Tone> = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
 
 function confirm(region: Region, verb: "drain" | "return" | "lose", label: string, title: string, effect: string) {
   const obstacles = verb === "drain" ? region.obstacles : [];
@@ -69,8 +72,46 @@ function controls(r: Region) {
   );
 }
 
-function card(r: Region, now: RegionActivity | undefined, drill: string | undefined) {
+/** A region's single verdict: the worse of its health and of its service to users. */
+function verdict(now: RegionActivity | undefined, service: RegionService | undefined): Health {
   const health = now?.health ?? "unknown";
+  if (health === "down" || health === "degraded") return health;
+  if (service?.state === "degraded" || service?.state === "unknown") return service.state;
+  return health;
+}
+
+function acceptedPercent(service: RegionService | undefined) {
+  if (!service) return null;
+  const sent = service.accepted + service.failed;
+  return sent ? Math.floor((100 * service.accepted) / sent) : null;
+}
+
+function figures(r: Region, now: RegionActivity | undefined, reported: RegionService | undefined) {
+  // Without any report, a zero would look like a measurement. The last reports of a region that is down are out of date.
+  const unmeasured = reported?.state === "unknown" && reported.users === 0;
+  const service = unmeasured || now?.health === "down" ? undefined : reported;
+
+  return el(
+    "dl",
+    {},
+    figure("Users", number(service?.users)),
+    figure("Messages/s", number(now?.published_per_s)),
+    figure("Messages accepted", number(acceptedPercent(service), " %")),
+    figure("New connections", number(service?.entered)),
+    figure("Refused", number(service?.refused)),
+    figure("Shed", number(service?.shed)),
+    figure("Ack p50", number(now?.latency_p50_ms, " ms")),
+    figure("Ack p90", number(service?.ack_p90_ms, " ms")),
+    figure("Chat age p90", number(service?.age_p90_ms, " ms")),
+    figure("Edges", number(now?.edges)),
+    figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
+    figure("Shards led", number(r.leads)),
+  );
+}
+
+function card(r: Region, now: RegionActivity | undefined, service: RegionService | undefined, drill: string | undefined) {
+  const health = verdict(now, service);
+  const onlyServiceIsUnknown = now?.health === "healthy" && health === "unknown";
   const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
   return el(
     "article",
@@ -83,21 +124,13 @@ function card(r: Region, now: RegionActivity | undefined, drill: string | undefi
       drill && tag("drill", "warn"),
       tag(r.state, r.state === "active" ? "plain" : "accent"),
     ),
-    el(
-      "dl",
-      {},
-      figure("Clients", number(now?.clients)),
-      figure("Messages/s", number(now?.published_per_s)),
-      figure("Latency, p50", number(now?.latency_p50_ms, " ms")),
-      figure("Edges", number(now?.edges)),
-      figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
-      figure("Shards led", number(r.leads)),
-    ),
+    figures(r, now, service),
     el(
       "ul",
       {},
       drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
       now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
+      onlyServiceIsUnknown && el("li", {}, "Its service is unknown: an edge does not report, or none is attached."),
       r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
       r.state === "draining" && el("li", {}, remaining),
     ),
@@ -105,11 +138,12 @@ function card(r: Region, now: RegionActivity | undefined, drill: string | undefi
   );
 }
 
-export function regionsPanel(regions: Regions, { source }: Activity, drill: CurrentDrill) {
+export function regionsPanel(regions: Regions, { source }: Activity, status: Status, drill: CurrentDrill) {
   // Without a fresh report, health is unknown: a card must not stay green.
   const now = (r: Region) => (source.problem ? undefined : source.data?.regions.find((a) => a.name === r.name));
-  return panel("Regions", regions, (data) => data.regions.map((r) => card(r, now(r), drillIn(r, drill))), {
+  const service = (r: Region) => (status.problem ? undefined : status.data?.service.find((s) => s.region === r.name));
+  return panel("Regions", regions, (data) => data.regions.map((r) => card(r, now(r), service(r), drillIn(r, drill))), {
     kind: "regions",
-    sources: [regions, source],
+    sources: [regions, source, status],
   });
 }

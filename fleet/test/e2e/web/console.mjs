@@ -48,6 +48,7 @@ const untilActive = async () => {
 };
 
 const region = (page, name, is = "") => page.locator(`article[aria-label=${name}]${is}`);
+const regionFigure = (page, name, label) => region(page, name).locator(`dt:text-is("${label}") + dd`);
 const press = (page, name) => button(panel(page, "Receivers"), name).click();
 const confirm = (page, name) => button(dialog(page), name).click();
 const clients = (page, hasText) => page.locator("[data-figure=clients] figcaption b", { hasText }).waitFor();
@@ -236,11 +237,23 @@ await run(async () => {
     await says(limited, "need the role moderator");
     await limited.context().close();
   });
+  await step("a region whose users suffer is degraded, although its machines are healthy", async () => {
+    const service = { region: "eu", state: "degraded", users: 7, entered: 1, refused: 2, shed: 3, accepted: 3, failed: 1 };
+    await page.route("**/v1/problems", (route) => route.fulfill({ json: { service: [service], survives: "", problems: [] } }));
+    await go(page, "Overview");
+
+    await says(regionFigure(page, "eu", "Shed"), /^3$/);
+    await says(regionFigure(page, "eu", "Messages accepted"), /^75 %$/);
+    assert.equal(await region(page, "eu").getAttribute("data-health"), "degraded");
+    await page.unroute("**/v1/problems");
+  });
   await step("a region that goes off the network turns red, and its clients are not counted", async () => {
     await go(page, "Overview");
     await member(ap, "lobby", "cy");
     await clients(page, /^3$/);
     await region(page, "ap", "[data-health=healthy]").waitFor();
+    await says(regionFigure(page, "ap", "Users"), /^1$/);
+    await says(regionFigure(page, "ap", "New connections"), /^\d+$/);
     await looksRight(page, "overview");
     await button(page, "Start a drill").click();
     await page.getByLabel("Target").selectOption("ap");
@@ -254,7 +267,7 @@ await run(async () => {
     await says(region(page, "ap", ".bad"), "This is a drill");
     assert.equal(await region(page, "eu").getByText("drill").count(), 0);
     await clients(page, /^2$/);
-    assert.equal(await region(page, "ap").locator("dd").first().textContent(), "–");
+    assert.equal(await regionFigure(page, "ap", "Users").textContent(), "–");
     await button(region(page, "ap"), "Mark as lost").click();
     await page.getByLabel("Reason").fill("no power");
     await confirm(page, "Mark as lost");
