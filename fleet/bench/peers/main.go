@@ -44,7 +44,6 @@ type options struct {
 	dir         string
 	sync        bool
 	servers     int
-	scatter     bool
 	remote      bool
 	storm       bool
 	restart     bool
@@ -140,7 +139,6 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
 	flags.BoolVar(&o.sync, "sync", true, "sync_interval: always (jetstream)")
 	flags.IntVar(&o.servers, "servers", 1, "servers of the cluster; each room is published to at one of them (nats)")
-	flags.BoolVar(&o.scatter, "scatter", false, "spread the members of each room over all servers (nats)")
 	flags.BoolVar(&o.remote, "remote", false, "connect the members of a room to another server than its publisher (nats)")
 	flags.BoolVar(&o.storm, "storm", false, "disconnect all members at once, and let them resume (centrifuge with protobuf)")
 	flags.BoolVar(&o.restart, "restart", false, "publish once to each room, then kill a follower and start it again (jetstream with one stream)")

@@ -230,14 +230,11 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		addMember(server, "publisher", nil) // a room without messages, so that the publisher receives nothing
 	}
 
-	// By default, a member connects to the server of its room's publisher. With --scatter, the
-	// members of a room take the servers in turn. With --remote, they all use the next server.
+	// By default, a member connects to the server of its room's publisher. With --remote, it uses the next server.
 	for i := range o.rooms * o.members {
 		room := i % o.rooms
 		server := room
-		if o.scatter {
-			server += i / o.rooms
-		} else if o.remote {
+		if o.remote {
 			server++
 		}
 		addMember(server, roomName(room), l.Member(room))

@@ -15,7 +15,7 @@ func overTLS(c *cluster) []string { return c.flags(c.wss[:1], c.Edges[:1]) }
 
 // securePeerTrial makes a trial of a peer with TLS.
 func (s *suite) securePeerTrial(name, load string) *trial {
-	return s.peerTrial(name, allCPUs, load, "--tls", s.webTLS())
+	return s.peerTrial(name, load, "--tls", s.webTLS())
 }
 
 // securePeers makes the trials of the three other WebSocket servers. detail is appended to their names.

@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	lastRelease    = "b5b3e2de744fe320058ed266004f30c2573f3b1d"
-	earlierRelease = "8ff0775b33f4ed45df21f73f73944e739902db0c" // the one before it
-	bunFolder      = "fleet/bench/peers/uwebsockets"
+	lastRelease = "c73c287526ae525a6c502450293c205d1169ce8e"
+	bunFolder   = "fleet/bench/peers/uwebsockets"
 )
 
 // A build is a version of Barrage in a comparison.
@@ -57,10 +56,6 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 	if o.released == "" && needsRelease {
 		o.released = filepath.Join(work, "released")
 		steps = append(steps, releaseSteps(lastRelease, o.released)...)
-	}
-	if o.earlier == "" && o.selected("release/everyday") {
-		o.earlier = filepath.Join(work, "earlier")
-		steps = append(steps, releaseSteps(earlierRelease, o.earlier)...)
 	}
 
 	for _, step := range steps {

@@ -19,13 +19,12 @@ const (
 
 // A setup describes the cluster that a trial needs.
 type setup struct {
-	shards     int
-	edges      int
-	processors int    // GOMAXPROCS of each process; 0 means all CPUs
-	cores      int    // the number of core nodes; 0 means three
-	retain     int    // how many messages a room retains; 0 means all that a load sends
-	program    string // the path of the barrage binary; empty means the build of this tree
-	fresh      bool   // always start a new cluster, because earlier load would change the result
+	shards  int
+	edges   int
+	cores   int    // the number of core nodes; 0 means three
+	retain  int    // how many messages a room retains; 0 means all that a load sends
+	program string // the path of the barrage binary; empty means the build of this tree
+	fresh   bool   // always start a new cluster, because earlier load would change the result
 }
 
 var (
@@ -66,7 +65,6 @@ func (s *suite) startCluster(ctx context.Context, wanted setup) (*cluster, error
 	c := &cluster{setup: wanted, scope: &rig.Scope{Dir: s.work, Log: s.stderr}}
 	err := c.scope.Do(ctx, func(t rig.T) {
 		c.Cluster = rig.NewCluster(t, cmp.Or(wanted.program, s.barrage))
-		c.Env = limitCPUs(wanted.processors)
 		c.startCores(t)
 		c.SetPolicies(t, benchPolicies(wanted.retain)...)
 		rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
@@ -135,14 +133,6 @@ func (c *cluster) lastLines() string {
 // flags tell "barrage bench" where to connect, and which processes to measure.
 func (c *cluster) flags(servers []string, measured []*rig.Process) []string {
 	return []string{"--server", strings.Join(servers, ","), "--server-pid", pids(measured), "--token-key", c.KeyFile}
-}
-
-// limitCPUs returns the environment variables that limit a process to n CPUs; 0 means all.
-func limitCPUs(n int) []string {
-	if n == 0 {
-		return nil
-	}
-	return []string{fmt.Sprint("GOMAXPROCS=", n)}
 }
 
 func pids(processes []*rig.Process) string {

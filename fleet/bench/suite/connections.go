@@ -119,7 +119,7 @@ func (s *suite) quicMemoryTable(ctx context.Context) {
 // stormTable measures how long members need to catch up after all were disconnected at once.
 func (s *suite) stormTable(ctx context.Context) {
 	own := s.barrageTrial("Barrage, "+count(s.members, "member"), sharedCluster, fmt.Sprintf("storm --members %d --rate 20", s.members), toEdge)
-	peer := s.peerTrial("centrifuge, "+count(s.members, "member"), allCPUs, fmt.Sprintf("centrifuge --storm --members %d --rate 20", s.members))
+	peer := s.peerTrial("centrifuge, "+count(s.members, "member"), fmt.Sprintf("centrifuge --storm --members %d --rate 20", s.members))
 	s.runInTurns(ctx, own, peer)
 	// With a gap, a loss or a duplicate, the trial has failed and the row says so.
 	s.printTable("All members are cut off at once while 20 messages/s are sent; each resumes from its position. "+

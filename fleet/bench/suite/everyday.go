@@ -15,10 +15,10 @@ var everydayRates = []int{100, 1000}
 
 const everydayRooms = 1000
 
-// everyday compares core's CPU time at low rates with that of two releases. This tree runs twice:
+// everyday compares core's CPU time at low rates with that of the last release. This tree runs twice:
 // the difference between its two clusters is the error of the method.
 func (s *suite) everyday(ctx context.Context) {
-	builds := []build{s.thisTree(), {"control", "this tree again (control)", s.barrage}, s.lastRelease(), {"earlier", "the release before it", s.earlier}}
+	builds := []build{s.thisTree(), {"control", "this tree again (control)", s.barrage}, s.lastRelease()}
 	builds = slices.DeleteFunc(builds, func(b build) bool { return b.program == "none" })
 
 	var rounds [][][]float64 // by round, rate and build

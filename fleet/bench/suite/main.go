@@ -38,7 +38,6 @@ type options struct {
 	dir             string
 	barrage         string
 	released        string
-	earlier         string
 	peers           string
 	only            string
 	seconds         int
@@ -77,7 +76,6 @@ var tables = []struct {
 	{"steady", (*suite).steady},
 	{"busy", (*suite).busyRoomTable},
 	{"shards", (*suite).shardsTable},
-	{"single", (*suite).singleCPUTable},
 	{"writer", (*suite).oneWriterTable},
 	{"pace", (*suite).ordinaryPaceTable},
 	{"quiet", (*suite).quietRoomTable},
@@ -86,7 +84,6 @@ var tables = []struct {
 	{"bytes", (*suite).wireBytesTable},
 	{"udp", (*suite).udpTable},
 	{"large", (*suite).largeEdgeTable},
-	{"scale", (*suite).scaleTable},
 	{"join", (*suite).joinTable},
 	{"idle", (*suite).idleMemory},
 	{"quic", (*suite).quicMemoryTable},
@@ -156,7 +153,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
 	flags.StringVar(&o.barrage, "barrage", "", "barrage binary (default: built from this tree)")
 	flags.StringVar(&o.released, "released", "", "barrage binary of the last release (default: built from the history; none leaves it out)")
-	flags.StringVar(&o.earlier, "earlier", "", "barrage binary of the release before the last (default: built from the history; none leaves it out)")
 	flags.StringVar(&o.peers, "peers", "", "peers binary (default: built from this tree; none leaves the peers out)")
 	flags.StringVar(&o.only, "only", "all", "tables to measure, separated by commas: all (except long and final), overload, release, audience, final, "+strings.Join(tableNames(), ", "))
 	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")

@@ -33,8 +33,8 @@ func (s *suite) saturate(on setup, rooms, clients int) *trial {
 		rooms, publishers, clients, min(s.seconds, saturateSeconds)), toCores)
 }
 
-func (s *suite) jetStream(processors, streams int) *trial {
-	return s.peerTrial("JetStream, "+count(streams, "stream")+", 16 connections", processors, fmt.Sprintf(
+func (s *suite) jetStream(streams int) *trial {
+	return s.peerTrial("JetStream, "+count(streams, "stream")+", 16 connections", fmt.Sprintf(
 		"jetstream --streams %d --rooms %[1]d --publishers 16 --outstanding 256 --duration %ds", streams, min(s.seconds, saturateSeconds)))
 }
 
@@ -56,7 +56,7 @@ func (s *suite) busyRoomTable(ctx context.Context) {
 	if s.released != "none" {
 		trials = append(trials, s.barrageTrial("Barrage, the last release", setup{shards: 1, edges: nodes, fresh: true, program: s.released}, load, toCores))
 	}
-	trials = append(trials, s.peerTrial("hashicorp/raft, alone", allCPUs, "raft"+limits))
+	trials = append(trials, s.peerTrial("hashicorp/raft, alone", "raft"+limits))
 
 	s.runInTurnsAlone(ctx, trials...)
 	s.printTable("Durable publish in one new, busy room: 128 B, "+number(outstanding, 0)+" outstanding; CPU time of the three servers together. "+raftCaption,
@@ -69,24 +69,17 @@ func (s *suite) shardsTable(ctx context.Context) {
 	own := s.overRooms(setup{shards: 8, edges: nodes})
 	oneShard := s.saturate(sharedCluster, 200, connections)
 	oneShard.name += ", one shard"
-	trials := slices.Concat(own, []*trial{oneShard, s.jetStream(allCPUs, 8)})
+	trials := slices.Concat(own, []*trial{oneShard, s.jetStream(8)})
 
 	s.runInTurnsAlone(ctx, trials...)
 	s.printTable("Durable publish in new rooms with eight shards: "+saturatedCaption+" A stream is one Raft group, as a shard is.",
 		trials, rate, perMessage, ackP50, ackP99)
 }
 
-func (s *suite) singleCPUTable(ctx context.Context) {
-	own := s.saturate(setup{shards: 1, edges: nodes, processors: 1}, 1, 1)
-	peer := s.jetStream(1, 1)
-	s.runInTurns(ctx, own, peer)
-	s.printTable("Durable publish in a new room with `GOMAXPROCS=1` for each process: "+saturatedCaption, []*trial{own, peer}, rate, perMessage, ackP50, ackP99)
-}
-
 func (s *suite) oneWriterTable(ctx context.Context) {
 	own := s.barrageTrial("Barrage", sharedCluster, "publish --rooms 1 --outstanding 1 --read-back", toCores)
 	disk := &trial{name: "two syncs of this disk", run: s.twoSyncs}
-	trials := []*trial{own, disk, s.peerTrial("JetStream", allCPUs, "jetstream --outstanding 1 --publishers 1")}
+	trials := []*trial{own, disk, s.peerTrial("JetStream", "jetstream --outstanding 1 --publishers 1")}
 	s.runInTurns(ctx, trials...)
 	s.printTable("One writer that waits for each acknowledgement.", trials, ackP50, ackP99, perMessage)
 }
@@ -130,8 +123,8 @@ func (s *suite) ordinaryPaceTable(ctx context.Context) {
 			load = fmt.Sprintf("fanout --rooms %d --members 1 --publish-only --rate %g", everydayRooms, float64(perSecond)/everydayRooms)
 		}
 		trials = append(trials, s.barrageTrial("Barrage, "+name, freshCluster, load, toCores),
-			s.peerTrial("JetStream, "+name, allCPUs, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),
-			s.peerTrial("hashicorp/raft, "+name, allCPUs, fmt.Sprintf("raft --outstanding 0 --rate %d", perSecond)))
+			s.peerTrial("JetStream, "+name, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),
+			s.peerTrial("hashicorp/raft, "+name, fmt.Sprintf("raft --outstanding 0 --rate %d", perSecond)))
 	}
 
 	s.runInTurnsAlone(ctx, trials...)

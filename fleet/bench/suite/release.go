@@ -109,7 +109,7 @@ func (s *suite) measureComparison(ctx context.Context, comp comparison, c *clust
 		measured = c.Cores
 	}
 
-	r, err := s.measure(ctx, allCPUs, s.barrage, slices.Concat([]string{"bench"}, s.timed(comp.load), c.flags(c.wss, measured)))
+	r, err := s.measure(ctx, s.barrage, slices.Concat([]string{"bench"}, s.timed(comp.load), c.flags(c.wss, measured)))
 	if err == nil && r.Refused+r.Unknown > 0 {
 		err = fmt.Errorf("%d messages were not acknowledged: %v", r.Refused+r.Unknown, r.Refusals)
 	}

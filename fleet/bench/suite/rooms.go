@@ -19,7 +19,7 @@ func (s *suite) manyRooms(ctx context.Context) {
 	ready := column{"ready after s", 1, func(r result) float64 { return r.ReadySeconds }}
 
 	own := &trial{name: "Barrage, " + count(s.rooms, "room"), run: s.fillAndKill}
-	peer := s.peerTrial("JetStream, one stream of "+count(s.rooms, "subject"), allCPUs, fmt.Sprintf("jetstream --restart --rooms %d --publishers 4 --outstanding 1024", s.rooms))
+	peer := s.peerTrial("JetStream, one stream of "+count(s.rooms, "subject"), fmt.Sprintf("jetstream --restart --rooms %d --publishers 4 --outstanding 1024", s.rooms))
 	s.runInTurnsAlone(ctx, own, peer)
 	s.printTable("A core node with one message in each room. It is a follower, killed right after the last message and started again. "+
 		"Unlike a room, a subject has no seq, members or message keys of its own.", []*trial{own, peer}, before, after, ready)

@@ -21,7 +21,7 @@ func TestTableShowsMediansAndFailures(t *testing.T) {
 	var out strings.Builder
 	s := &suite{options: options{rounds: 3, peers: "none"}, stdout: &out, stderr: io.Discard}
 	bad, good := rates("bad", 5, 0, 5), rates("good", 9000, 1000, 2000)
-	trials := []*trial{bad, good, s.jetStream(0, 1)}
+	trials := []*trial{bad, good, s.jetStream(1)}
 	s.runInTurns(t.Context(), trials...)
 	s.printTable("Title.", trials, rate)
 	want := `

@@ -128,19 +128,16 @@ func (s *suite) barrageTrial(name string, on setup, load string, where func(*clu
 		if err != nil {
 			return result{}, err
 		}
-		return s.measure(ctx, on.processors, s.barrage, slices.Concat([]string{"bench"}, s.timed(load), where(c)))
+		return s.measure(ctx, s.barrage, slices.Concat([]string{"bench"}, s.timed(load), where(c)))
 	}}
 }
 
-// allCPUs is the number of processors that leaves GOMAXPROCS unchanged.
-const allCPUs = 0
-
 // peerTrial makes a trial of another server.
-func (s *suite) peerTrial(name string, processors int, load string, more ...string) *trial {
+func (s *suite) peerTrial(name string, load string, more ...string) *trial {
 	t := &trial{name: name, peer: true}
 	if s.peers != "none" {
 		t.run = func(ctx context.Context) (result, error) {
-			return s.measure(ctx, processors, s.peers, slices.Concat(s.timed(load), more, []string{"--dir", s.work, "--bun", bunFolder}))
+			return s.measure(ctx, s.peers, slices.Concat(s.timed(load), more, []string{"--dir", s.work, "--bun", bunFolder}))
 		}
 	}
 	return t
@@ -152,12 +149,12 @@ func (s *suite) timed(load string) []string {
 	return slices.Insert(strings.Fields(load), 1, "--duration", fmt.Sprintf("%ds", s.seconds), "--warmup", warmup.String())
 }
 
-func (s *suite) measure(ctx context.Context, processors int, program string, args []string) (result, error) {
+func (s *suite) measure(ctx context.Context, program string, args []string) (result, error) {
 	fmt.Fprintf(s.stderr, "\n$ %s %s\n", filepath.Base(program), strings.Join(args, " "))
 
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = slices.Concat(cmd.Environ(), limitCPUs(processors), []string{"SSL_CERT_FILE=" + filepath.Join(s.webTLS(), "ca.crt")})
+	cmd.Env = append(cmd.Environ(), "SSL_CERT_FILE="+filepath.Join(s.webTLS(), "ca.crt"))
 	cmd.Stdout, cmd.Stderr = &out, s.stderr
 	if err := cmd.Run(); err != nil {
 		return result{}, fmt.Errorf("%s %s: %w", filepath.Base(program), args[0], err)
