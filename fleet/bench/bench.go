@@ -57,7 +57,7 @@ func runMode(ctx context.Context, load func(*run, context.Context) error, opt op
 	}
 
 	report := r.report()
-	report.print(stderr)
+	printSummary(stderr, report)
 	if err := ops.SaveJSON(opt.JSON, stdout, report); err != nil {
 		return err
 	}

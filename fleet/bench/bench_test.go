@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/client/clienttest"
@@ -109,10 +110,10 @@ func command[R any](ctx context.Context, t *testing.T, server, args string) (rep
 }
 
 // bench returns the result of a run that has measured at least 40 acknowledgements.
-func bench(t *testing.T, newService func() *clienttest.Server, args string) (report Report, err error) {
+func bench(t *testing.T, newService func() *clienttest.Server, args string) (report loadgen.Report, err error) {
 	t.Helper()
 	lengthen(t, func(duration string) bool {
-		report, err = command[Report](t.Context(), t, serve(t, newService()), args+" --duration "+duration)
+		report, err = command[loadgen.Report](t.Context(), t, serve(t, newService()), args+" --duration "+duration)
 		if err != nil && !errors.Is(err, ledger.ErrDelivery) {
 			t.Fatal(err)
 		}
@@ -176,7 +177,7 @@ func TestRoomsOfAConnectionShareWhatIsOutstanding(t *testing.T) {
 		defer r.close()
 		service := clienttest.New()
 		service.Command = func(string, *wire.ClientFrame) *wire.ServerFrame {
-			if n := r.ledger.Progress().Pending(); n > 4 {
+			if n := r.Ledger.Progress().Pending(); n > 4 {
 				t.Errorf("%d messages are outstanding; want at most 4", n)
 			}
 			return nil
@@ -239,11 +240,11 @@ func TestBrokenServiceFailsTheAccount(t *testing.T) {
 	// whose SDK recovers it.
 	cases := map[string]struct {
 		fault   func(*wire.Batch)
-		problem func(Report) uint64
+		problem func(loadgen.Report) uint64
 	}{
-		"lost":       {func(b *wire.Batch) { b.Messages = nil }, func(r Report) uint64 { return r.Lost }},
-		"duplicated": {func(b *wire.Batch) { b.Messages = append(b.Messages, b.Messages[0]) }, func(r Report) uint64 { return r.Duplicated }},
-		"hole": {func(b *wire.Batch) { b.Messages[0].Seq += 5 }, func(r Report) uint64 {
+		"lost":       {func(b *wire.Batch) { b.Messages = nil }, func(r loadgen.Report) uint64 { return r.Lost }},
+		"duplicated": {func(b *wire.Batch) { b.Messages = append(b.Messages, b.Messages[0]) }, func(r loadgen.Report) uint64 { return r.Duplicated }},
+		"hole": {func(b *wire.Batch) { b.Messages[0].Seq += 5 }, func(r loadgen.Report) uint64 {
 			return r.Gaps
 		}},
 	}

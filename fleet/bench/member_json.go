@@ -3,18 +3,19 @@ package bench
 import (
 	"bytes"
 
-	"github.com/barrage-im/barrage/fleet/bench/lean"
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 )
 
-// handleLines handles the JSON frames of a WebSocket message.
-func (s *session) handleLines(c *lean.Conn, payload []byte) error {
+// decodeLines handles the JSON frames of a WebSocket message.
+func (m *member) decodeLines(s *loadgen.Session, payload []byte) error {
 	for line := range bytes.Lines(payload) {
 		line = bytes.TrimSpace(line)
 		if bytes.HasPrefix(line, []byte(`{"batch":`)) {
-			s.m.batch = scanBatch(s.m.batch, line)
+			s.Batch = scanBatch(s.Batch, line)
 		} else if len(line) > 0 {
-			if err := s.control(c, line); err != nil {
+			if err := m.control(s, line); err != nil {
 				return err
 			}
 		}
@@ -33,16 +34,8 @@ func scanBatch(dst []ledger.Delivery, frame []byte) []ledger.Delivery {
 		var message []byte
 		message, rest, more = bytes.Cut(rest, start)
 
-		var seq uint64
-		for _, digit := range message {
-			if digit < '0' || digit > '9' {
-				break
-			}
-			seq = seq*10 + uint64(digit-'0')
-		}
-
 		_, text, _ := bytes.Cut(message, []byte(`,"text":"`))
-		dst = append(dst, ledger.DeliveryOf(seq, text))
+		dst = append(dst, ledger.DeliveryOf(dialect.LeadingNumber(message), text))
 	}
 	return dst
 }

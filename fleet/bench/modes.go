@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -20,7 +19,7 @@ func (r *run) fanout(ctx context.Context) error {
 	if err := r.open(ctx); err != nil {
 		return err
 	}
-	return r.load(ctx, func(ctx context.Context) { pace(ctx, r.publishers, r.opt.Rate*float64(r.opt.Rooms)) })
+	return r.Load(ctx, r.pace)
 }
 
 // publish sends as fast as the limit of outstanding messages allows.
@@ -34,7 +33,7 @@ func (r *run) publish(ctx context.Context) error {
 		byClient[p.client] = append(byClient[p.client], p)
 	}
 
-	return r.load(ctx, func(ctx context.Context) {
+	err := r.Measure(ctx, func(ctx context.Context) {
 		var all sync.WaitGroup
 		for i, c := range r.clients {
 			outstanding := max(1, (r.opt.Outstanding+i)/len(r.clients)) // these add up to --outstanding
@@ -42,6 +41,13 @@ func (r *run) publish(ctx context.Context) error {
 		}
 		all.Wait()
 	})
+	if err == nil && r.opt.ReadBack {
+		err = r.readBack(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return r.AwaitDeliveries(ctx)
 }
 
 // idle measures the servers' memory with the members, minus their memory without them.
@@ -50,25 +56,14 @@ func (r *run) idle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.emptyRSS = empty.RSS
+
 	if err := r.measureJoins(ctx); err != nil {
 		return err
 	}
 
-	if r.before, err = r.measure(); err != nil {
-		return err
-	}
-	fmt.Fprintf(r.stderr, "%6.1fs  %d connected, waiting\n", time.Since(r.began).Seconds(), len(r.members))
-	if err := ledger.Wait(ctx, r.opt.Settle+r.opt.Duration); err != nil {
-		return err
-	}
-	if r.after, err = r.measure(); err != nil {
-		return err
-	}
-
-	if full := r.after.usage.RSS; full > empty.RSS {
-		r.idleRSS = full - empty.RSS
-	}
-	return nil
+	r.Logf("%d connected, waiting", r.opt.allMembers())
+	return r.MeasureDuring(func() error { return ledger.Wait(ctx, r.opt.Settle+r.opt.Duration) })
 }
 
 // measureJoins connects the members and records what that costs each server process. It
@@ -95,7 +90,7 @@ func (r *run) measureJoins(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.joinCPU = append(r.joinCPU, (used.CPU-before[i]).Seconds()*1e6/float64(max(1, len(r.members))))
+		r.joinCPU = append(r.joinCPU, (used.CPU-before[i]).Seconds()*1e6/float64(max(1, r.opt.allMembers())))
 	}
 	return nil
 }
@@ -107,46 +102,5 @@ func (r *run) storm(ctx context.Context) error {
 		return err
 	}
 
-	var resumeErr error
-	err := r.load(ctx, func(loadCtx context.Context) {
-		var all sync.WaitGroup
-		all.Go(func() { pace(loadCtx, r.publishers, r.opt.Rate*float64(r.opt.Rooms)) })
-		if ledger.Wait(loadCtx, r.opt.Warmup+r.opt.Duration/4) == nil {
-			resumeErr = r.disconnectAndResume(ctx) // may take longer than the load
-		}
-		all.Wait()
-	})
-	if resumeErr != nil {
-		return resumeErr
-	}
-	return err
-}
-
-// Recovery is the result of a storm.
-type Recovery struct {
-	Members      int     `json:"members"`
-	DisconnectMS float64 `json:"cut_ms"`      // until all members had noticed the disconnect
-	LiveMS       float64 `json:"all_live_ms"` // from then until all had received what they missed
-}
-
-func (r *run) disconnectAndResume(ctx context.Context) error {
-	began := time.Now()
-	var cutting sync.WaitGroup
-	for _, m := range r.members {
-		cutting.Go(m.disconnect)
-	}
-	cutting.Wait()
-	disconnectedAt := time.Now()
-
-	fmt.Fprintf(r.stderr, "%6.1fs  %d members disconnected\n", time.Since(r.began).Seconds(), len(r.members))
-	if err := r.connectMembers(ctx, "resumed"); err != nil {
-		return fmt.Errorf("resume: %w", err)
-	}
-
-	r.recovery = &Recovery{
-		Members:      len(r.members),
-		DisconnectMS: float64(disconnectedAt.Sub(began).Microseconds()) / 1e3, LiveMS: float64(time.Since(disconnectedAt).Microseconds()) / 1e3,
-	}
-	fmt.Fprintf(r.stderr, "%6.1fs  all members caught up after %.0f ms\n", time.Since(r.began).Seconds(), r.recovery.LiveMS)
-	return nil
+	return r.Storm(ctx, r.pace)
 }

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -111,16 +112,17 @@ func parseEncoding(name string, servers []*url.URL) (protocol.Encoding, error) {
 	}
 
 	for _, u := range servers {
-		if !isWebSocket(u) {
+		if !loadgen.IsWebSocket(u) {
 			return 0, fmt.Errorf("--encoding json needs WebSocket: give --server a ws:// or wss:// URL instead of %s", u)
 		}
 	}
 	return protocol.JSON, nil
 }
 
-func isWebSocket(u *url.URL) bool { return u.Scheme == "ws" || u.Scheme == "wss" }
-
 func isEncrypted(u *url.URL) bool { return transport.KindOf(u.String()).Encrypted }
+
+// allMembers returns the number of members in all rooms together.
+func (o *options) allMembers() int { return o.Rooms * o.Members }
 
 // publishersJoin reports whether publishers receive their rooms' messages during the load.
 func (o *options) publishersJoin() bool { return !o.ReadBack && !o.PublishOnly }
@@ -182,7 +184,7 @@ func (o *options) check() error {
 	// A marker has four hexadecimal digits for the number of its publisher.
 	case o.Rooms*o.Publishers > 0xffff:
 		return fmt.Errorf("%d publishers: at most %d", o.Rooms*o.Publishers, 0xffff)
-	case o.Compress && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !isWebSocket(u) }):
+	case o.Compress && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !loadgen.IsWebSocket(u) }):
 		return fmt.Errorf("--compress needs WebSocket: give --server only ws:// or wss:// URLs")
 	case o.ResumeTLS && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !isEncrypted(u) }):
 		return fmt.Errorf("--resume-tls needs TLS: give --server only encrypted URLs, such as wss://")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 )
@@ -26,12 +27,11 @@ const publishTimeout = 30 * time.Second
 // A publisher sends to one room through the real SDK. It is also a member of the room,
 // except with --read-back or --publish-only.
 type publisher struct {
+	*loadgen.Publisher
 	run    *run
-	id     int    // number in the ledger
 	name   string // the name of its room
 	client *client.Client
 	track  *ledger.Track
-	text   []byte // buffer of send
 	batch  []ledger.Delivery
 }
 
@@ -112,40 +112,12 @@ func (p *publisher) receive(messages []client.Message) {
 
 func (p *publisher) gap(g client.Gap) { p.track.Gap(g.Last) }
 
-// send publishes one message that was due at the given time. If done is not nil, it is
-// called when the result is recorded.
-func (p *publisher) send(due int64, done func()) {
-	n := p.run.ledger.Sent(p.id)
-	p.text = ledger.AppendMessage(p.text[:0], p.id, n, due, p.run.opt.Size)
-
-	onResponse := func(_ client.Ack, err error) {
-		p.record(n, due, err)
-		if done != nil {
-			done()
-		}
-	}
-	if err := p.client.PublishAsync(p.name, client.Message{Text: string(p.text)}, onResponse); err != nil {
-		onResponse(client.Ack{}, err) // PublishAsync does not call the callback after an error
-	}
-}
-
-func (p *publisher) record(n uint32, due int64, err error) {
-	var refusal *protocol.Error
-	switch {
-	case err == nil:
-		p.run.ledger.Acked(p.id, n, due, ledger.Now())
-	case errors.Is(err, client.ErrOutcomeUnknown):
-		p.run.ledger.Unknown(p.id, n, "unknown")
-	case errors.As(err, &refusal):
-		p.run.ledger.Refused(p.id, refusal.Code.Name())
-	default:
-		p.run.ledger.Refused(p.id, err.Error())
-	}
-}
-
-// pace sends to the publishers in turn, at a total rate in messages per second.
-func pace(ctx context.Context, publishers []*publisher, rate float64) {
-	ledger.Pace(ctx, rate, func(i int, due int64) { publishers[i%len(publishers)].send(due, nil) })
+// pace sends at --rate to each room until ctx ends. The publishers take turns.
+func (r *run) pace(ctx context.Context) {
+	ledger.Pace(ctx, r.opt.Rate*float64(r.opt.Rooms), func(i int, due int64) {
+		p := r.publishers[i%len(r.publishers)]
+		p.Send(p.client, p.name, due, nil)
+	})
 }
 
 // saturate keeps this number of messages outstanding until ctx ends. The publishers take
@@ -159,7 +131,8 @@ func saturate(ctx context.Context, publishers []*publisher, outstanding int) {
 			return
 		case slots <- struct{}{}:
 		}
-		publishers[i%len(publishers)].send(ledger.Now(), release)
+		p := publishers[i%len(publishers)]
+		p.Send(p.client, p.name, ledger.Now(), release)
 	}
 }
 

@@ -58,7 +58,7 @@ type Audience struct {
 
 	view       View
 	viewers    []viewer
-	connecting chan struct{} // has an element for each viewer whose turn it is
+	connecting chan struct{} // has an element for each viewer that is connecting
 }
 
 // Watch starts an audience, and does not wait for it. The caller must close it.
@@ -80,7 +80,7 @@ func Watch(ctx context.Context, s Server, view View) *Audience {
 	return a
 }
 
-// arrive starts the viewers: at WaveRate for a wave, and otherwise at once, to wait for their turn.
+// arrive starts the viewers: at WaveRate for a wave, and otherwise at once, to wait for a free slot.
 func (a *Audience) arrive(ctx context.Context, s Server) {
 	began := time.Now()
 	for i := 0; i < len(a.viewers) && ctx.Err() == nil; i++ {
@@ -91,8 +91,8 @@ func (a *Audience) arrive(ctx context.Context, s Server) {
 	}
 }
 
-// awaitTurn waits until a viewer may connect. The viewer must then call done.
-func (a *Audience) awaitTurn() (done func()) {
+// acquireSlot waits until a viewer may connect. The viewer must then call release.
+func (a *Audience) acquireSlot() (release func()) {
 	if a.view.Wave {
 		return func() {}
 	}

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/lean"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
@@ -46,7 +47,7 @@ type Server struct {
 	Pacer *overload.Manager
 
 	Address string
-	Dialect *Dialect
+	Dialect *dialect.Dialect
 	TLS     *tls.Config // nil: no TLS, as behind a proxy
 	Token   func(user string) (string, error)
 
@@ -64,12 +65,12 @@ type greeting struct {
 	user   string
 	resume string // from the previous connection
 	join   string // if set, it follows connect at once, and the caller awaits the response
-	handle func(kind, []byte)
+	handle func(dialect.Kind, []byte)
 }
 
 // A conn is a client's connection. One goroutine reads it, and any may write.
 type conn struct {
-	dialect *Dialect
+	dialect *dialect.Dialect
 	user    string
 	trace   func(frame string)
 	socket  *socket
@@ -143,12 +144,12 @@ func (c *conn) handshake(s Server, v View, g greeting) error {
 	}
 
 	d := c.dialect
-	c.buffer, err = lean.Upgrade(c.stream, &url.URL{Host: s.Address, Path: d.path}, d.subprotocol, d.compress)
+	c.buffer, err = lean.Upgrade(c.stream, &url.URL{Host: s.Address, Path: d.Path}, d.Subprotocol, d.Compress)
 	if err != nil {
 		return err
 	}
 
-	if err := c.send(d.connect(token, g.resume)); err != nil {
+	if err := c.send(d.Connect(token, g.resume)); err != nil {
 		return err
 	}
 	if g.join != "" {
@@ -178,7 +179,7 @@ func backOff(ctx context.Context, failures int, cause error) {
 
 // connect dials until it succeeds or ctx ends.
 func (s Server) connect(ctx context.Context) (*conn, error) {
-	g := greeting{user: newUser(), handle: func(kind, []byte) {}}
+	g := greeting{user: newUser(), handle: func(dialect.Kind, []byte) {}}
 	for failures := 0; ; failures++ {
 		c, err := s.dial(ctx, View{}, g, failures)
 		if err == nil {
@@ -205,18 +206,18 @@ func (c *conn) send(payload string) error {
 	if c.trace != nil {
 		c.trace(payload)
 	}
-	return c.write(lean.AppendFrame(nil, c.dialect.op, []byte(payload)))
+	return c.write(lean.AppendFrame(nil, c.dialect.Op, []byte(payload)))
 }
 
 // await reads until the next response. If the request has failed, it returns the line.
-func (c *conn) await(handle func(kind, []byte)) (rejection []byte, err error) {
+func (c *conn) await(handle func(dialect.Kind, []byte)) (rejection []byte, err error) {
 	err = c.stream.SetReadDeadline(time.Now().Add(defaultTimeout))
 	for err == nil && len(c.responses) == 0 {
-		err = c.read(func(k kind, line []byte) {
-			if k == accepted {
+		err = c.read(func(k dialect.Kind, line []byte) {
+			if k == dialect.Accepted {
 				c.responses = append(c.responses, nil)
 			}
-			if k == rejected {
+			if k == dialect.Rejected {
 				c.responses = append(c.responses, bytes.Clone(line))
 			}
 			handle(k, line)
@@ -232,7 +233,7 @@ func (c *conn) await(handle func(kind, []byte)) (rejection []byte, err error) {
 }
 
 // complete reads until a request that was sent has succeeded. It sends it again after temporary errors.
-func (c *conn) complete(ctx context.Context, request string, handle func(kind, []byte)) error {
+func (c *conn) complete(ctx context.Context, request string, handle func(dialect.Kind, []byte)) error {
 	for failures := 0; ; failures++ {
 		rejection, err := c.await(handle)
 		if err != nil || rejection == nil {
@@ -262,7 +263,7 @@ func retryDelay(rejection []byte, first time.Duration, failures int) time.Durati
 func withJitter(wait time.Duration) time.Duration { return wait + rand.N(wait+1) }
 
 // serve reads until the connection ends.
-func (c *conn) serve(handle func(kind, []byte)) error {
+func (c *conn) serve(handle func(dialect.Kind, []byte)) error {
 	for {
 		if err := c.read(handle); err != nil {
 			return err
@@ -271,7 +272,7 @@ func (c *conn) serve(handle func(kind, []byte)) error {
 }
 
 // read reads once, answers pings, and passes all other lines to handle.
-func (c *conn) read(handle func(kind, []byte)) error {
+func (c *conn) read(handle func(dialect.Kind, []byte)) error {
 	c.buffer = slices.Grow(c.buffer, 2048)
 	n, readErr := c.stream.Read(c.buffer[len(c.buffer):cap(c.buffer)])
 	c.buffer = c.buffer[:len(c.buffer)+n]
@@ -288,11 +289,11 @@ func (c *conn) read(handle func(kind, []byte)) error {
 }
 
 // handleLines processes the lines of one WebSocket message.
-func (c *conn) handleLines(payload []byte, handle func(kind, []byte)) error {
+func (c *conn) handleLines(payload []byte, handle func(dialect.Kind, []byte)) error {
 	// A nil payload is a compressed message that lean.Skim did not decompress. Only batches of messages are
 	// compressed, so it counts as a delivery.
 	if payload == nil {
-		handle(delivery, nil)
+		handle(dialect.Delivery, nil)
 	}
 
 	if len(c.partial) > 0 {
@@ -301,17 +302,17 @@ func (c *conn) handleLines(payload []byte, handle func(kind, []byte)) error {
 	}
 
 	for line := range bytes.Lines(payload) {
-		if c.dialect.stream && line[len(line)-1] != '\n' {
+		if c.dialect.Stream && line[len(line)-1] != '\n' {
 			c.partial = bytes.Clone(line)
 			break
 		}
 
-		switch k := c.dialect.classify(line); k {
-		case ping:
-			if err := c.send(c.dialect.pong(line)); err != nil {
+		switch k := c.dialect.Classify(line); k {
+		case dialect.Ping:
+			if err := c.send(c.dialect.Pong(line)); err != nil {
 				return err
 			}
-		case closing:
+		case dialect.Closing:
 			minWait := milliseconds(line, "wait_min_ms")
 			maxWait := milliseconds(line, "wait_max_ms")
 			return &closeError{frame: string(bytes.TrimSpace(line)), wait: minWait + rand.N(max(maxWait-minWait, 1))}
@@ -344,4 +345,13 @@ func (s *socket) Read(p []byte) (int, error) {
 	n, err := s.Conn.Read(p[:min(len(p), s.left)])
 	s.left -= n
 	return n, err
+}
+
+func hasPrefix(line []byte, prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) }
+
+func contains(line []byte, text string) bool { return bytes.Contains(line, []byte(text)) }
+
+// milliseconds returns the value of the first numeric JSON field with this name as a duration, or 0.
+func milliseconds(line []byte, name string) time.Duration {
+	return time.Duration(dialect.Field(line, name)) * time.Millisecond
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 )
 
 func readFile(t *testing.T, name string) []byte {
@@ -24,11 +26,11 @@ func readFile(t *testing.T, name string) []byte {
 }
 
 func TestClassifyGoldenFrames(t *testing.T) {
-	for name, want := range map[string]kind{
-		"batch": delivery, "gap": gap, "heartbeat": ping, "close": closing, "presence": other,
-		"connected": accepted, "joined": accepted, "published": accepted, "moderated": accepted, "error": rejected,
+	for name, want := range map[string]dialect.Kind{
+		"batch": dialect.Delivery, "gap": dialect.Gap, "heartbeat": dialect.Ping, "close": dialect.Closing, "presence": dialect.Other,
+		"connected": dialect.Accepted, "joined": dialect.Accepted, "published": dialect.Accepted, "moderated": dialect.Accepted, "error": dialect.Rejected,
 	} {
-		if got := Barrage.classify(readFile(t, "testdata/server_"+name+".json")); got != want {
+		if got := dialect.Barrage.Classify(readFile(t, "testdata/server_"+name+".json")); got != want {
 			t.Errorf("%s: got kind %d, want %d", name, got, want)
 		}
 	}
@@ -49,30 +51,30 @@ func TestTimeoutsMatchSDK(t *testing.T) {
 
 func TestPublishIsValidJSON(t *testing.T) {
 	for n := range uint32(2000) {
-		if frame := Barrage.publish(nil, 2, "live", appendText(nil, n)); !json.Valid(frame) {
+		if frame := dialect.Barrage.Publish(nil, 2, "live", appendText(nil, n)); !json.Valid(frame) {
 			t.Fatalf("invalid: %s", frame)
 		}
 	}
 }
 
 func TestStreamLinesSpanMessages(t *testing.T) {
-	c := &conn{dialect: NATS}
-	var got []kind
+	c := &conn{dialect: dialect.NATS}
+	var got []dialect.Kind
 	for _, payload := range []string{"+OK\r\n+", "O", "K\r\nMSG a 1 1\r\n~\r\n"} {
-		if err := c.handleLines([]byte(payload), func(k kind, _ []byte) { got = append(got, k) }); err != nil {
+		if err := c.handleLines([]byte(payload), func(k dialect.Kind, _ []byte) { got = append(got, k) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := []kind{accepted, accepted, other, delivery}; !slices.Equal(got, want) {
+	if want := []dialect.Kind{dialect.Accepted, dialect.Accepted, dialect.Other, dialect.Delivery}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
 func TestObserverCountsMessagesMissingWithoutGap(t *testing.T) {
 	v := &viewer{audience: &Audience{}, observer: true}
-	v.handle(t.Context(), delivery, []byte(`{"batch":{"messages":[{"seq":4},{"seq":5}]}}`))
-	v.handle(t.Context(), gap, []byte(`{"gap":{"first":6,"last":9}}`))
-	v.handle(t.Context(), delivery, []byte(`{"batch":{"messages":[{"seq":10},{"seq":13}]}}`))
+	v.handle(t.Context(), dialect.Delivery, []byte(`{"batch":{"messages":[{"seq":4},{"seq":5}]}}`))
+	v.handle(t.Context(), dialect.Gap, []byte(`{"gap":{"first":6,"last":9}}`))
+	v.handle(t.Context(), dialect.Delivery, []byte(`{"batch":{"messages":[{"seq":10},{"seq":13}]}}`))
 	if skipped, gaps := v.audience.Skipped.Load(), v.audience.Gaps.Load(); skipped != 2 || gaps != 1 {
 		t.Errorf("got %d skipped and %d gaps, want 2 and 1", skipped, gaps)
 	}
@@ -85,7 +87,7 @@ func TestOfferDropsBeyondWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nc, _ := net.Pipe()
 		nc.Close() // writes return at once, and nothing is answered
-		c := &publisher{conn: &conn{dialect: Barrage, stream: nc}}
+		c := &publisher{conn: &conn{dialect: dialect.Barrage, stream: nc}}
 		p := &Publishers{all: []*publisher{c}}
 		defer p.running.Wait()
 		defer p.Offer(500, MaxUnanswered)()

@@ -12,13 +12,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/protocol"
 )
 
 // This file reads history when and as protocol/js/src/room/pager.ts does, with the SDK's defaults.
 const (
-	defaultRecent     = 50
 	defaultKeep       = 200
 	maxPagesPerSearch = 10
 	maxHeldBack       = 750
@@ -39,16 +39,16 @@ func messagesOf(line []byte) iter.Seq[message] {
 	return func(yield func(message) bool) {
 		isModerated := contains(line, `"gone":`) || contains(line, `"retracts":`)
 		for text := range bytes.SplitSeq(line, []byte(messageStart)) {
-			m := message{seq: leadingNumber(text)}
+			m := message{seq: dialect.LeadingNumber(text)}
 			if m.seq == 0 {
 				continue // the text before the first message
 			}
 
-			m.time = field(text, "time_ms")
+			m.time = dialect.Field(text, "time_ms")
 			if isModerated && (contains(text, `"gone":`) || contains(text, `"retracts":`)) {
-				m.purges = crc32.ChecksumIEEE(textField(text, "purge"))
+				m.purges = crc32.ChecksumIEEE(dialect.TextField(text, "purge"))
 			} else {
-				m.author = crc32.ChecksumIEEE(textField(text, "sender"))
+				m.author = crc32.ChecksumIEEE(dialect.TextField(text, "sender"))
 			}
 			if !yield(m) {
 				return
@@ -99,9 +99,9 @@ func (l *list) trim(dueUntil uint64) {
 func (l *list) startFill(dueUntil uint64) (missing int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	missing = defaultRecent - readable(due(l.messages, dueUntil))
+	missing = dialect.DefaultRecent - readable(due(l.messages, dueUntil))
 	hasOlder := len(l.messages) > 0 && l.messages[0].seq > l.first
-	if missing <= defaultRecent/2 || !hasOlder || l.growing {
+	if missing <= dialect.DefaultRecent/2 || !hasOlder || l.growing {
 		return 0
 	}
 
@@ -238,11 +238,11 @@ func (v *viewer) readPage(ctx context.Context, query string) ([]byte, error) {
 			v.audience.Pages.Add(1)
 			return fmt.Sprintf(`"history":{"room":%q,%s}`, v.audience.view.Room, query)
 		})
-		if err != nil || classifyResponse(line) == accepted {
+		if err != nil || dialect.ClassifyResponse(line) == dialect.Accepted {
 			return line, err
 		}
 
-		name := string(textField(line, "name"))
+		name := string(dialect.TextField(line, "name"))
 		if name == "trimmed" {
 			return nil, nil
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
@@ -38,7 +39,7 @@ type attempt struct {
 // Chat starts a probe that publishes in a room. The caller must close it.
 func Chat(ctx context.Context, s Server, room string) (*Probe, error) {
 	return probeSocket(ctx, s, func(id uint64) string {
-		return string(s.Dialect.publish(nil, id, room, appendText(nil, uint32(id))))
+		return string(s.Dialect.Publish(nil, id, room, appendText(nil, uint32(id))))
 	})
 }
 
@@ -119,19 +120,19 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 	var waiting sync.Map // id → chan error
 	p.running.Go(func() {
 		defer c.close()
-		id := uint64(setupID)
-		p.recordError(c.serve(func(k kind, line []byte) {
+		id := uint64(dialect.SetupID)
+		p.recordError(c.serve(func(k dialect.Kind, line []byte) {
 			var err error
-			if k == rejected {
+			if k == dialect.Rejected {
 				err = fmt.Errorf("rejected: %s", line)
-			} else if k != accepted {
+			} else if k != dialect.Accepted {
 				return
 			}
 
-			if s.Dialect.stream {
+			if s.Dialect.Stream {
 				id++ // these responses have no ids, but arrive in the order of the requests
 			} else {
-				id = field(line, "id")
+				id = dialect.Field(line, "id")
 			}
 			if response, ok := waiting.LoadAndDelete(id); ok {
 				response.(chan error) <- err
@@ -140,7 +141,7 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 	})
 
 	var sending sync.Mutex // guards lastID, and keeps requests in its order
-	lastID := uint64(setupID)
+	lastID := uint64(dialect.SetupID)
 	p.start(ctx, func(ctx context.Context) error {
 		response := make(chan error, 1)
 		sending.Lock()

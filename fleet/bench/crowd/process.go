@@ -16,6 +16,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -78,7 +79,7 @@ func StartSDK(ctx context.Context, s Server, cfg SDKConfig) (*Process, error) {
 
 	cmd := exec.CommandContext(ctx, "node", "--no-warnings", "--experimental-websocket", cfg.Driver)
 	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+cfg.CAFile)
-	endpoints := []string{"wss://" + s.Address + s.Dialect.path}
+	endpoints := []string{"wss://" + s.Address + s.Dialect.Path}
 	return start(cmd, map[string]any{"endpoints": endpoints, "members": members, "video": cfg.Video.UnixMilli(), "trace": cfg.Trace})
 }
 
@@ -152,7 +153,7 @@ func ServeViewers(ctx context.Context, input io.Reader, output io.Writer) error 
 		return err
 	}
 
-	s := Server{Address: cfg.Address, Dialect: Barrage, Token: sign}
+	s := Server{Address: cfg.Address, Dialect: dialect.Barrage, Token: sign}
 	ctx, cancel := context.WithCancel(ctx)
 	a := Watch(ctx, s, View{Room: cfg.Room, Viewers: cfg.Viewers, Video: func() time.Time { return time.Now().Add(-cfg.VideoLag) }})
 	defer a.Close()

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/lean"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
@@ -63,7 +64,7 @@ func Connect(ctx context.Context, s Server, n int, rooms ...string) (*Publishers
 				p.recordError(err)
 				return
 			}
-			p.all[i] = &publisher{conn: c, room: rooms[i%len(rooms)], lastID: setupID}
+			p.all[i] = &publisher{conn: c, room: rooms[i%len(rooms)], lastID: dialect.SetupID}
 			p.running.Go(func() { p.receive(ctx, p.all[i]) })
 		})
 	}
@@ -78,11 +79,11 @@ func Connect(ctx context.Context, s Server, n int, rooms ...string) (*Publishers
 
 func (p *Publishers) receive(ctx context.Context, c *publisher) {
 	defer c.close()
-	err := c.serve(func(k kind, line []byte) {
+	err := c.serve(func(k dialect.Kind, line []byte) {
 		switch k {
-		case accepted:
+		case dialect.Accepted:
 			p.Acked.Add(1)
-		case rejected:
+		case dialect.Rejected:
 			if p.Rejected.Add(1) == 1 {
 				p.recordError(fmt.Errorf("rejected: %s", line))
 			}
@@ -129,8 +130,8 @@ func (p *Publishers) Burst(n int) {
 	}
 }
 
-// Speak publishes n messages on one connection. The connections take turns.
-func (p *Publishers) Speak(turn, n int) { p.publish(p.all[turn%len(p.all)], n, MaxUnanswered) }
+// Speak publishes n messages on the connection with this index, modulo their number.
+func (p *Publishers) Speak(index, n int) { p.publish(p.all[index%len(p.all)], n, MaxUnanswered) }
 
 // Store publishes on the first connection until n more messages are acknowledged, or ctx ends.
 func (p *Publishers) Store(ctx context.Context, n int) error {
@@ -167,8 +168,8 @@ func (p *Publishers) publish(c *publisher, n, window int) {
 	for i := range int64(n) {
 		c.lastID++
 		text = appendText(text[:0], uint32(first+i))
-		request = c.dialect.publish(request[:0], c.lastID, c.room, text)
-		frames = lean.AppendFrame(frames, c.dialect.op, request)
+		request = c.dialect.Publish(request[:0], c.lastID, c.room, text)
+		frames = lean.AppendFrame(frames, c.dialect.Op, request)
 	}
 
 	c.unanswered.Add(int64(n))

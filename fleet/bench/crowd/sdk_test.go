@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -136,7 +137,7 @@ func startEdge(t *testing.T) (_ Server, _ BackEnd, caFile string) {
 		"--listen-cert", filepath.Join(dir, pki.FileCert), "--listen-key", filepath.Join(dir, pki.FileKey)))
 
 	moderator := c.Sign(t, "shop", token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "moderator"}}})
-	server := Server{Address: address, Dialect: Barrage, Token: c.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
+	server := Server{Address: address, Dialect: dialect.Barrage, Token: c.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
 	return server, BackEnd{URL: "http://" + api, Token: moderator}, filepath.Join(dir, pki.FileCA)
 }
 

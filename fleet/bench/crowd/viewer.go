@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
 
@@ -25,7 +26,7 @@ type viewer struct {
 	lastHeardAt  atomic.Int64         // when the last message or gap arrived
 	newestSentAt atomic.Int64         // when the newest message was published
 	position     atomic.Uint64
-	requests     atomic.Uint64 // counts the ids after setupID
+	requests     atomic.Uint64 // counts the ids after dialect.SetupID
 	waiting      sync.Map      // id → chan []byte, which gets the response, or nil if the connection ends
 	list         list
 
@@ -68,16 +69,16 @@ func (v *viewer) run(ctx context.Context, s Server) {
 // visit makes one connection, joins the room, and reads until the connection ends.
 func (v *viewer) visit(ctx context.Context, s Server, failures int) error {
 	view := v.audience.view
-	join := s.Dialect.join(view.Room, v.epoch, v.position.Load())
-	handle := func(k kind, line []byte) { v.handle(ctx, k, line) }
+	join := s.Dialect.Join(view.Room, v.epoch, v.position.Load())
+	handle := func(k dialect.Kind, line []byte) { v.handle(ctx, k, line) }
 	g := greeting{user: v.user, resume: v.resume, handle: handle}
-	if s.Dialect.pipelines && view.Start == nil {
+	if s.Dialect.Pipelines && view.Start == nil {
 		g.join = join
 	}
 
-	done := v.audience.awaitTurn()
+	release := v.audience.acquireSlot()
 	c, err := s.dial(ctx, view, g, failures)
-	done()
+	release()
 	if err != nil {
 		return err
 	}
@@ -147,17 +148,17 @@ func (v *viewer) enter(ctx context.Context, c *conn) {
 }
 
 // handle processes a line from the server.
-func (v *viewer) handle(ctx context.Context, k kind, line []byte) {
+func (v *viewer) handle(ctx context.Context, k dialect.Kind, line []byte) {
 	switch k {
-	case delivery:
+	case dialect.Delivery:
 		v.lastHeardAt.Store(ledger.Now())
 		v.receive(ctx, line)
-	case gap:
+	case dialect.Gap:
 		v.lastHeardAt.Store(ledger.Now())
 		v.skip(ctx, line)
-	case accepted, rejected:
+	case dialect.Accepted, dialect.Rejected:
 		v.handleResponse(ctx, line)
-	case other, ping, closing:
+	case dialect.Other, dialect.Ping, dialect.Closing:
 	}
 }
 
@@ -165,29 +166,29 @@ func (v *viewer) handleResponse(ctx context.Context, line []byte) {
 	_, body, _ := bytes.Cut(line, []byte(","))
 	switch {
 	case hasPrefix(body, `"connected"`):
-		v.resume = string(textField(body, "resume"))
+		v.resume = string(dialect.TextField(body, "resume"))
 	case hasPrefix(body, `"joined"`):
-		v.epoch = string(textField(body, "epoch"))
-		v.joinHead = field(body, "head")
+		v.epoch = string(dialect.TextField(body, "epoch"))
+		v.joinHead = dialect.Field(body, "head")
 		if contains(body, `"gap":{`) {
 			v.skip(ctx, body)
 		}
 		v.receive(ctx, body)
-		v.list.joined(v.epoch, field(body, "first"))
+		v.list.joined(v.epoch, dialect.Field(body, "first"))
 	default:
-		v.respond(field(line, "id"), line)
+		v.respond(dialect.Field(line, "id"), line)
 	}
 }
 
 // skip processes a gap, which arrives either as a frame of its own or inside the response to a join.
 func (v *viewer) skip(ctx context.Context, line []byte) {
-	v.position.Store(field(line, "last"))
+	v.position.Store(dialect.Field(line, "last"))
 	if v.observer {
 		v.audience.Gaps.Add(1)
 	}
 
 	// The gap may hide retractions.
-	if reason := string(textField(line, "reason")); reason != "merged" && reason != "epoch" {
+	if reason := string(dialect.TextField(line, "reason")); reason != "merged" && reason != "epoch" {
 		v.recheckSoon(ctx)
 	}
 }
@@ -228,7 +229,7 @@ func (v *viewer) receive(ctx context.Context, line []byte) {
 // messages of other servers have no seq, and count as one for each line.
 func (v *viewer) measureDelays(line []byte) {
 	for message := range bytes.SplitSeq(line, []byte(messageStart)) {
-		seq := leadingNumber(message)
+		seq := dialect.LeadingNumber(message)
 		marker := message[max(0, bytes.IndexByte(message, '~')):]
 		if _, _, sent, ok := ledger.ParseMarker(marker); ok && (seq == 0 || seq > v.joinHead) {
 			v.audience.Delays.Since(sent)
@@ -237,7 +238,7 @@ func (v *viewer) measureDelays(line []byte) {
 	}
 }
 
-func (v *viewer) nextID() uint64 { return setupID + v.requests.Add(1) }
+func (v *viewer) nextID() uint64 { return dialect.SetupID + v.requests.Add(1) }
 
 func (v *viewer) respond(id any, line []byte) {
 	if response, ok := v.waiting.LoadAndDelete(id); ok {
@@ -300,7 +301,7 @@ func (v *viewer) say(ctx context.Context) {
 			if c := v.conn.Load(); c != nil {
 				c.published.Add(1)
 			}
-			if classifyResponse(line) == accepted {
+			if dialect.ClassifyResponse(line) == dialect.Accepted {
 				a.Stored.Add(1)
 			}
 			return

@@ -123,11 +123,11 @@ func (l *Loop) Add(nc io.ReadWriteCloser, received []byte, h Handler) (*Conn, er
 		return nil, ErrClosed
 	}
 
-	taken, err := l.poll.add(c, nc)
+	polled, err := l.poll.add(c, nc)
 	if err != nil {
 		return nil, err
 	}
-	if !taken {
+	if !polled {
 		c.net = stream{nc}
 		l.wg.Go(func() { l.read(c, nc) })
 	}

@@ -122,7 +122,7 @@ func TestEndsAreToldApart(t *testing.T) {
 		want error
 	}{
 		"server closes": {func(server net.Conn, _ *Conn) { server.Close() }, io.EOF},
-		"we cut":        {func(_ net.Conn, c *Conn) { c.Disconnect() }, ErrClosed},
+		"we disconnect": {func(_ net.Conn, c *Conn) { c.Disconnect() }, ErrClosed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			each(t, func(t *testing.T, server net.Conn, add func(string) (*Conn, *lines)) {

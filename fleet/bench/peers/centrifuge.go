@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"runtime/debug"
@@ -15,10 +14,9 @@ import (
 	"github.com/centrifugal/protocol"
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/lean"
 )
-
-const centrifugePath = "/connection/websocket"
 
 func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	node, err := centrifuge.New(centrifuge.Config{ClientQueueMaxSize: c.MaxQueue})
@@ -52,7 +50,7 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	}
 
 	mux := http.NewServeMux()
-	mux.Handle(centrifugePath, centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{
+	mux.Handle(dialect.Centrifuge.Path, centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{
 		CheckOrigin: func(*http.Request) bool { return true },
 	}))
 
@@ -116,65 +114,43 @@ func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	if o.storm {
 		result.Note = "memory broker with history"
 	}
-	d := centrifugeProtobuf
+	p := &peerProtocol{Dialect: centrifugeProtobuf, joined: []byte{0x08, 0x02}} // the reply with id 2
 	if o.json {
-		d = centrifugeJSON(token)
+		p = &peerProtocol{Dialect: *dialect.Centrifuge, token: token, joined: []byte(`"id":2`)}
 		result.Peer = "centrifuge JSON WebSocket"
 	}
-	err = fanout(ctx, o, d, []*process{s}, &result)
+	result.Report, err = fanout(ctx, o, p, []*process{s})
 	return result, err
 }
 
-var centrifugeProtobuf = dialect{
-	path:        centrifugePath,
-	subprotocol: "centrifuge-protobuf",
-	op:          lean.OpBinary,
-	hello: func(room string) []byte {
-		return commands(
-			&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{}},
-			&protocol.Command{Id: 2, Subscribe: &protocol.SubscribeRequest{Channel: room}},
-		)
+// centrifugeProtobuf is not in package dialect, because it needs centrifuge's module.
+var centrifugeProtobuf = dialect.Dialect{
+	Path: dialect.Centrifuge.Path, Subprotocol: "centrifuge-protobuf", Op: lean.OpBinary,
+	Connect: func(_, _ string) string { return encode(&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{}}) },
+	Join: func(room, _ string, since uint64) string {
+		return encode(&protocol.Command{Id: 2, Subscribe: &protocol.SubscribeRequest{Channel: room, Recover: since > 0, Offset: since}})
 	},
-	resume: func(room string, last uint32) []byte {
-		// A room has one publisher, so the number of a message is also its offset.
-		return commands(
-			&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{}},
-			&protocol.Command{Id: 2, Subscribe: &protocol.SubscribeRequest{Channel: room, Recover: true, Offset: uint64(last)}},
-		)
+	Publish: func(dst []byte, id uint64, room string, text []byte) []byte {
+		return append(dst, encode(&protocol.Command{Id: uint32(id), Publish: &protocol.PublishRequest{Channel: room, Data: text}})...)
 	},
-	ready: []byte{0x08, 0x02}, // the reply with id 2
-	ping:  []byte{0x00}, pong: []byte{0x00},
-	publish: func(room string, text []byte) []byte {
-		return commands(&protocol.Command{Id: 3, Publish: &protocol.PublishRequest{Channel: room, Data: text}})
-	},
-}
 
-func centrifugeJSON(token string) dialect {
-	return dialect{
-		path: centrifugePath,
-		op:   lean.OpText,
-		hello: func(room string) []byte {
-			return fmt.Appendf(nil, `{"id":1,"connect":{"token":%q}}`+"\n"+`{"id":2,"subscribe":{"channel":%q}}`, token, room)
-		},
-		ready: []byte(`"id":2`),
-		ping:  []byte("{}"), pong: []byte("{}"),
-		publish: func(room string, text []byte) []byte {
-			return fmt.Appendf(nil, `{"id":3,"publish":{"channel":%q,"data":%s}}`, room, quote(text))
-		},
-	}
-}
-
-// commands encodes commands one after the other, each preceded by its length.
-func commands(list ...*protocol.Command) []byte {
-	var out []byte
-	for _, c := range list {
-		command, err := protocol.NewProtobufCommandEncoder().Encode(c)
-		if err != nil {
-			panic(err) // plain fields always marshal
+	// A ping and its response are empty messages, of which only the length is sent.
+	Pong: func([]byte) string { return "\x00" },
+	Classify: func(payload []byte) dialect.Kind {
+		if len(payload) > 0 && payload[0] == 0 {
+			return dialect.Ping
 		}
-		out = append(out, command...)
+		return dialect.Other
+	},
+}
+
+// encode returns a command, preceded by its length.
+func encode(command *protocol.Command) string {
+	encoded, err := protocol.NewProtobufCommandEncoder().Encode(command)
+	if err != nil {
+		panic(err) // plain fields always marshal
 	}
-	return out
+	return string(encoded)
 }
 
 func moduleVersion(path string) string {

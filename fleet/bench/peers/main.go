@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 )
 
 // options are the flags of one measurement.
@@ -60,26 +61,7 @@ type Result struct {
 	Version string `json:"version"`
 	Note    string `json:"note"`
 
-	Members     int     `json:"members,omitempty"`
-	Rate        float64 `json:"rate,omitempty"`
-	Size        int     `json:"size"`
-	Outstanding int     `json:"outstanding,omitempty"`
-	Seconds     float64 `json:"seconds"`
-
-	ledger.Account
-
-	AckedPerSecond   float64   `json:"acknowledged_per_second"`
-	ServerCPUSeconds float64   `json:"server_cpu_seconds"`
-	CPUPerAck        float64   `json:"server_cpu_us_per_acknowledged,omitempty"`
-	CPUPerDelivery   float64   `json:"server_cpu_us_per_delivery,omitempty"`
-	BytesPerDelivery float64   `json:"wire_bytes_per_delivery,omitempty"`
-	CPUPerJoin       []float64 `json:"server_cpu_us_per_join,omitempty"`
-	RSSPerConnection float64   `json:"server_rss_bytes_per_connection,omitempty"`
-	ServerRSS        uint64    `json:"server_rss_bytes"`
-
-	Storm struct {
-		LiveMS float64 `json:"all_live_ms"`
-	} `json:"storm,omitzero"`
+	loadgen.Report
 
 	// Results of --restart. The memory is that of one room on the follower.
 	KB           float64 `json:"kb,omitempty"`

@@ -17,6 +17,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
+	"github.com/barrage-im/barrage/fleet/bench/lean"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/protocol"
 )
@@ -105,19 +107,14 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 		servers = append(servers, s)
 	}
 
-	err = fanout(ctx, o, dialect{
-		path: "/",
-		op:   0x2, // binary WebSocket frames
-		hello: func(room string) []byte {
-			return []byte("CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":false,\"protocol\":1}\r\nSUB " + room + " 1\r\nPING\r\n")
-		},
-		ready: []byte("PONG\r\n"),
-		ping:  []byte("PING\r\n"), pong: []byte("PONG\r\n"),
-		publish: func(room string, text []byte) []byte {
-			dst := fmt.Appendf(nil, "PUB %s %d\r\n", room, len(text))
-			return append(append(dst, text...), "\r\n"...)
-		},
-	}, servers, &result)
+	// Confirmations would cost the server a write for each publish, so they are off. A ping confirms the join instead.
+	p := &peerProtocol{Dialect: *dialect.NATS, joined: []byte("PONG\r\n")}
+	p.Connect = func(_, _ string) string {
+		return `CONNECT {"verbose":false,"pedantic":false,"echo":false,"protocol":1}` + "\r\n"
+	}
+	p.Join = func(room, _ string, _ uint64) string { return dialect.NATS.Join(room, "", 0) + "PING\r\n" }
+
+	result.Report, err = fanout(ctx, o, p, servers)
 	return result, err
 }
 
@@ -160,10 +157,13 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		servers = append(servers, s)
 	}
 
-	l := ledger.New()
-	o.members = 0
-	result.Outstanding = o.outstanding
-	publishers, err := openStreams(ctx, o, ports[:3], l)
+	run, err := newRun(o, servers, lean.Dialer{})
+	if err != nil {
+		return result, err
+	}
+	defer run.Close()
+
+	publishers, err := openStreams(ctx, o, ports[:3], run.Ledger)
 	defer func() {
 		for _, p := range publishers {
 			p.nc.Close()
@@ -181,7 +181,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		return result, err
 	}
 
-	err = measure(ctx, o, l, servers, &result, func(ctx context.Context) {
+	err = run.Load(ctx, func(ctx context.Context) {
 		var all sync.WaitGroup
 		var sent atomic.Int64
 		next := func() string { return o.subject(int(sent.Add(1))) }
@@ -201,6 +201,8 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		}
 		all.Wait()
 	})
+	result.Report = o.report(run)
+	result.Outstanding = o.outstanding
 	return result, err
 }
 

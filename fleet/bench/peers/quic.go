@@ -118,11 +118,10 @@ func measureQUIC(ctx context.Context, o options) (Result, error) {
 	}
 	defer s.stop()
 
-	err = fanout(ctx, o, dialect{
-		quic:    true,
-		hello:   func(room string) []byte { return []byte(room) },
-		ready:   []byte(quicJoined),
-		publish: func(_ string, text []byte) []byte { return text },
-	}, []*process{s}, &result)
+	p := &peerProtocol{quic: true, joined: []byte(quicJoined)}
+	p.Join = func(room, _ string, _ uint64) string { return room }
+	p.Publish = func(dst []byte, _ uint64, _ string, text []byte) []byte { return append(dst, text...) }
+
+	result.Report, err = fanout(ctx, o, p, []*process{s})
 	return result, err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"         //nolint:depguard // measured alone
 	wal "github.com/hashicorp/raft-wal" //nolint:depguard // measured alone
 
+	"github.com/barrage-im/barrage/fleet/bench/lean"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
 
@@ -110,7 +111,7 @@ func commit(node *raft.Raft, client net.Conn) error {
 // measureRaft measures how much it costs to commit messages on three nodes.
 func measureRaft(ctx context.Context, o options) (Result, error) {
 	result := Result{
-		Peer: "hashicorp/raft", Version: moduleVersion("github.com/hashicorp/raft"), Note: "raft-wal; no TLS, no state", Outstanding: o.outstanding,
+		Peer: "hashicorp/raft", Version: moduleVersion("github.com/hashicorp/raft"), Note: "raft-wal; no TLS, no state",
 	}
 
 	dir, err := os.MkdirTemp(o.dir, "barrage-peers-")
@@ -136,19 +137,25 @@ func measureRaft(ctx context.Context, o options) (Result, error) {
 		servers = append(servers, s)
 	}
 
+	run, err := newRun(o, servers, lean.Dialer{})
+	if err != nil {
+		return result, err
+	}
+	defer run.Close()
+
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", loopback(ports[3]))
 	if err != nil {
 		return result, err
 	}
-	l := ledger.New()
-	p := &raftPublisher{conn: conn, ledger: l, id: l.Publisher(0), size: o.size, acks: make(chan int, o.outstanding)}
+	p := &raftPublisher{conn: conn, ledger: run.Ledger, id: run.Ledger.Publisher(0), size: o.size, acks: make(chan int, o.outstanding)}
 	var reader sync.WaitGroup
 	reader.Go(p.readResponses)
 	defer reader.Wait()
 	defer conn.Close()
 
-	o.members = 0
-	err = measure(ctx, o, l, servers, &result, func(ctx context.Context) { p.load(ctx, o) })
+	err = run.Load(ctx, func(ctx context.Context) { p.load(ctx, o) })
+	result.Report = o.report(run)
+	result.Outstanding = o.outstanding
 	return result, err
 }
 

@@ -8,12 +8,11 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/barrage-im/barrage/fleet/bench/lean"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
-	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // turnOver makes one pass for each line of standard input. A pass sends --retain messages to each subject and
@@ -35,47 +34,40 @@ func turnOver(ctx context.Context, o options, publishers []*streamPublisher, ser
 }
 
 func measurePass(ctx context.Context, o options, publishers []*streamPublisher, servers []*process, result *Result) error {
-	l := ledger.New()
+	run, err := newRun(o, servers, lean.Dialer{})
+	if err != nil {
+		return err
+	}
+	defer run.Close()
 	for i, p := range publishers {
-		p.ledger = l
-		p.id = l.Publisher(i)
+		p.ledger = run.Ledger
+		p.id = run.Ledger.Publisher(i)
 		p.idPrefix = fmt.Sprintf("%x-%x-", ledger.Now(), i)
 	}
 
-	before, err := proc.Read(pidsOf(servers))
-	if err != nil {
-		return err
-	}
-
-	began := time.Now()
 	total := o.rooms * o.retain
-	var all sync.WaitGroup
-	var sent atomic.Int64
-	for i := range o.outstanding {
-		all.Go(func() {
-			for n := int(sent.Add(1)); n <= total && ctx.Err() == nil; n = int(sent.Add(1)) {
-				publishers[i%len(publishers)].publish(o.subject(n), ledger.Now(), o.size)
-			}
-		})
-	}
-	all.Wait()
-	result.Seconds = time.Since(began).Seconds()
-
-	after, err := proc.Read(pidsOf(servers))
+	err = run.MeasureDuring(func() error {
+		var all sync.WaitGroup
+		var sent atomic.Int64
+		for i := range o.outstanding {
+			all.Go(func() {
+				for n := int(sent.Add(1)); n <= total && ctx.Err() == nil; n = int(sent.Add(1)) {
+					publishers[i%len(publishers)].publish(o.subject(n), ledger.Now(), o.size)
+				}
+			})
+		}
+		all.Wait()
+		return nil
+	})
 	if err != nil {
 		return err
 	}
 
-	result.Account = l.Close()
-	result.Size = o.size
+	result.Report = o.report(run)
+	result.Outstanding = o.outstanding
 	if result.Acknowledged != uint64(total) {
 		return fmt.Errorf("%d of %d messages were acknowledged: %v", result.Acknowledged, total, result.Refusals)
 	}
-
-	result.ServerCPUSeconds = (after.CPU - before.CPU).Seconds()
-	result.ServerRSS = after.RSS
-	result.AckedPerSecond = float64(total) / result.Seconds
-	result.CPUPerAck = result.ServerCPUSeconds * 1e6 / float64(total)
 	return checkRetained(ctx, o, publishers[0])
 }
 

@@ -26,13 +26,13 @@ func measureUWebSockets(ctx context.Context, o options) (Result, error) {
 	}
 	defer s.stop()
 
-	err = fanout(ctx, o, dialect{
-		op:    lean.OpText,
-		hello: func(room string) []byte { return fmt.Appendf(nil, `{"room":%q}`, room) },
-		ready: []byte(`"joined"`),
-		publish: func(room string, text []byte) []byte {
-			return fmt.Appendf(nil, `{"room":%q,"text":%s}`, room, quote(text))
-		},
-	}, []*process{s}, &result)
+	p := &peerProtocol{joined: []byte(`"joined"`)}
+	p.Op = lean.OpText
+	p.Join = func(room, _ string, _ uint64) string { return fmt.Sprintf(`{"room":%q}`, room) }
+	p.Publish = func(dst []byte, _ uint64, room string, text []byte) []byte {
+		return fmt.Appendf(dst, `{"room":%q,"text":"%s"}`, room, text)
+	}
+
+	result.Report, err = fanout(ctx, o, p, []*process{s})
 	return result, err
 }

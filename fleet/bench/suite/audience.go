@@ -204,9 +204,9 @@ func (p *performance) chatWhile(f func()) {
 	defer cancel()
 
 	chatting.Go(func() {
-		ledger.Pace(ctx, 1/p.interval.Seconds(), func(turn int, _ int64) {
+		ledger.Pace(ctx, 1/p.interval.Seconds(), func(i int, _ int64) {
 			for _, v := range p.venues {
-				v.chat.Speak(turn, p.lines)
+				v.chat.Speak(i, p.lines)
 			}
 		})
 	})

@@ -122,7 +122,7 @@ func (s *suite) stormTable(ctx context.Context) {
 	peer := s.peerTrial("centrifuge, "+count(s.members, "member"), fmt.Sprintf("centrifuge --storm --members %d --rate 20", s.members))
 	s.runInTurns(ctx, own, peer)
 	// With a gap, a loss or a duplicate, the trial has failed and the row says so.
-	s.printTable("All members are cut off at once while 20 messages/s are sent; each resumes from its position. "+
+	s.printTable("All members are disconnected at once while 20 messages/s are sent; each resumes from its position. "+
 		"Neither server uses TLS. centrifuge has its history in memory and checks no token.", []*trial{own, peer},
 		column{"all up to date after ms", 0, func(r result) float64 { return r.Storm.LiveMS }})
 }

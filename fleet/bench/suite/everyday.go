@@ -91,7 +91,7 @@ func (s *suite) everydayRound(ctx context.Context, round int, builds []build) (a
 
 // measurePaced returns the percent of a CPU that core needs at a fixed rate.
 func (s *suite) measurePaced(ctx context.Context, b *testbed, perSecond int, offset time.Duration) (share float64, err error) {
-	// Warm up, and then wait for this cluster's turn.
+	// Warm up, and then wait for this cluster's offset.
 	start := time.Now().Add(3*warmup + offset)
 	if err := errors.Join(b.sender.pace(ctx, float64(perSecond), 2*warmup), ledger.Wait(ctx, time.Until(start))); err != nil {
 		return 0, err

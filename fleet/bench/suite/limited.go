@@ -18,6 +18,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/fleet/bench/crowd"
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/fleet/test/rig/cgroup"
@@ -60,16 +61,16 @@ func overloadPolicies() []*rpc.Policy {
 // A system is a server that the overload tables compare.
 type system struct {
 	name    string
-	dialect *crowd.Dialect
+	dialect *dialect.Dialect
 	flags   string // of "peers serve"
 }
 
 var (
-	barrage            = system{name: "Barrage", dialect: crowd.Barrage}
-	centrifuge         = system{"centrifuge", crowd.Centrifuge, "--server centrifuge"}
-	batchingCentrifuge = system{"centrifuge", crowd.Centrifuge, "--server centrifuge --delay 200ms"}
-	serve              = system{name: "barrage serve", dialect: crowd.Barrage}
-	nats               = system{"nats-server", crowd.NATS, "--server nats"}
+	barrage            = system{name: "Barrage", dialect: dialect.Barrage}
+	centrifuge         = system{"centrifuge", dialect.Centrifuge, "--server centrifuge"}
+	batchingCentrifuge = system{"centrifuge", dialect.Centrifuge, "--server centrifuge --delay 200ms"}
+	serve              = system{name: "barrage serve", dialect: dialect.Barrage}
+	nats               = system{"nats-server", dialect.NATS, "--server nats"}
 )
 
 // A limitedServer is a server in a cgroup, with the loads that it is under. All end with t.

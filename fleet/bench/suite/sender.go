@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
@@ -30,14 +31,14 @@ type sender struct {
 	slots   chan struct{}
 	pending sync.WaitGroup
 
-	mu      sync.Mutex // guards the fields below while messages are pending
-	latency *ledger.Latency
-	err     error // of a message that was not acknowledged
+	ledger    *ledger.Ledger // of the messages since the last reset
+	publisher *loadgen.Publisher
 }
 
 // newSender connects to the first edge. The connections are closed with the cluster.
 func (c *cluster) newSender(t rig.T, prefix string, rooms int) *sender {
-	s := &sender{prefix: prefix, rooms: rooms, slots: make(chan struct{}, inFlight), latency: ledger.NewLatency()}
+	s := &sender{prefix: prefix, rooms: rooms, slots: make(chan struct{}, inFlight)}
+	s.reset()
 	for i := range connections {
 		conn, err := c.Dial(t.Context(), fmt.Sprint("bench-p", i), c.tcp[0])
 		if err != nil {
@@ -47,6 +48,12 @@ func (c *cluster) newSender(t rig.T, prefix string, rooms int) *sender {
 		s.clients = append(s.clients, conn)
 	}
 	return s
+}
+
+// reset forgets the results and latencies so far. No message may be pending.
+func (s *sender) reset() {
+	s.ledger = ledger.New()
+	s.publisher = loadgen.NewPublisher(s.ledger, 0, textBytes)
 }
 
 // join gives each room one member.
@@ -66,36 +73,23 @@ func (s *sender) send() {
 	s.slots <- struct{}{}
 	s.pending.Add(1)
 
-	began := ledger.Now()
-	done := func(_ client.Ack, err error) {
-		s.mu.Lock()
-		s.latency.Record(ledger.Now() - began)
-		if err != nil {
-			s.err = fmt.Errorf("a message was not acknowledged: %w", err)
-		}
-		s.mu.Unlock()
-		<-s.slots
-		s.pending.Done()
-	}
-
-	text := ledger.AppendMessage(nil, 0, uint32(s.sent), began, textBytes)
 	conn := s.clients[s.sent%len(s.clients)]
 	room := s.prefix + strconv.Itoa(s.sent%s.rooms)
 	s.sent++
-	if err := conn.PublishAsync(room, client.Message{Text: string(text)}, done); err != nil {
-		done(client.Ack{}, err)
-	}
+	s.publisher.Send(conn, room, ledger.Now(), func() {
+		<-s.slots
+		s.pending.Done()
+	})
 }
 
-func (s *sender) failure() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.err
+func (s *sender) hasFailed() bool {
+	progress := s.ledger.Progress()
+	return progress.Refused+progress.Unknown > 0
 }
 
 // burst sends n messages at full speed, and waits for their acknowledgements.
 func (s *sender) burst(ctx context.Context, n int) error {
-	for ; n > 0 && ctx.Err() == nil && s.failure() == nil; n-- {
+	for ; n > 0 && ctx.Err() == nil && !s.hasFailed(); n-- {
 		s.send()
 	}
 	return s.wait(ctx)
@@ -115,10 +109,10 @@ func (s *sender) pace(ctx context.Context, perSecond float64, d time.Duration) e
 
 func (s *sender) wait(ctx context.Context) error {
 	s.pending.Wait()
-	if err := ctx.Err(); err != nil {
-		return err
+	if ctx.Err() == nil && s.hasFailed() {
+		return fmt.Errorf("messages were not acknowledged: %v", s.ledger.Close().Refusals)
 	}
-	return s.failure()
+	return ctx.Err()
 }
 
 // checkRetained returns an error unless the first room has kept exactly its newest retain messages, or all of

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 
 // A result is one measurement. The peers report in the fields of "barrage bench".
 type result struct {
-	bench.Report
+	loadgen.Report
 	Version string `json:"version"` // of a peer
 
 	// "barrage bench" does not report these; for Barrage, the suite measures them itself.

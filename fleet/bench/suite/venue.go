@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/crowd"
+	"github.com/barrage-im/barrage/fleet/bench/dialect"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/fleet/test/rig/link"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -74,7 +75,7 @@ func (s *suite) startVenue(t rig.T, edges, perEdge int) *venue {
 		rig.WaitReady(t, edge)
 	}
 
-	server := crowd.Server{Address: v.addresses[0], Dialect: crowd.Barrage, Token: c.Token}
+	server := crowd.Server{Address: v.addresses[0], Dialect: dialect.Barrage, Token: c.Token}
 	connect := func(n int) *crowd.Publishers {
 		p, err := crowd.Connect(t.Context(), server, n, liveRoom)
 		must(t, err)

@@ -114,7 +114,7 @@ func (s *suite) measureTestbed(ctx context.Context, b *testbed) (r result, err e
 	stopProfile := s.startProfile(ctx, b.cluster, b.name)
 	defer func() { err = errors.Join(err, stopProfile()) }()
 
-	b.sender.latency = ledger.NewLatency()
+	b.sender.reset()
 	began := time.Now()
 	if err := b.send(ctx, b.messages); err != nil {
 		return r, fmt.Errorf("%w\n%s", err, b.lastLines())
@@ -126,7 +126,7 @@ func (s *suite) measureTestbed(ctx context.Context, b *testbed) (r result, err e
 	}
 
 	messages := float64(b.messages)
-	r.Ack = b.sender.latency.Summary()
+	r.Ack = b.sender.ledger.Close().Ack
 	r.AckedPerSecond = messages / r.Seconds
 	r.CPUPerAck = (after.cpu - before.cpu).Seconds() * 1e6 / messages
 	r.leaderCPUPerAck = (after.leaderCPU - before.leaderCPU).Seconds() * 1e6 / messages

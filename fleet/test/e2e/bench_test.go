@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -33,7 +33,7 @@ func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 		"--listen-cert", filepath.Join(web, "tls.crt"), "--listen-key", filepath.Join(web, "tls.key"),
 	}})
 	// fanout fails the test unless every member gets every message.
-	fanout := func(scheme, flags string) (report bench.Report) {
+	fanout := func(scheme, flags string) (report loadgen.Report) {
 		t.Helper()
 		server := regexp.MustCompile(scheme + `://[^ \]]+`).FindString(c.Edges[0].Output(t))
 		cmd := exec.CommandContext(t.Context(), rig.Binary(t), append(strings.Fields(

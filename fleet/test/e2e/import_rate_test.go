@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/fleet/bench/loadgen"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/format/comments"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -46,7 +46,7 @@ func BenchmarkTrackImport(b *testing.B) {
 		args := []string{"bench", "publish", "--warmup", "1s", "--duration", "3s", "--server", "tcp://" + tcp, "--token-key", g.KeyFile}
 		out, err := exec.CommandContext(b.Context(), rig.Binary(b), append(args, flags...)...).Output()
 		succeed(b, err)
-		var published bench.Report
+		var published loadgen.Report
 		succeed(b, json.Unmarshal(out, &published))
 		return published.AckedPerSecond
 	}
