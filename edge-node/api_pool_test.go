@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -66,7 +67,7 @@ func (b *backend) publishOn(conn net.Conn) {
 }
 
 func startAPIWithScheme(t *testing.T, scheme string) (b *backend, dial func() net.Conn) {
-	cert, key, _ := writeCertificate(t, t.TempDir(), 1)
+	cert, key, _ := certs.WriteSelfSigned(t, t.TempDir())
 	b, _ = startAPI(t, startCore(t), func(c *Config) {
 		c.Listen.HTTPS, c.Listen.Cert, c.Listen.Key, c.Listen.APIPlain = "127.0.0.1:0", cert, key, scheme == "http"
 	})

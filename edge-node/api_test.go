@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -461,7 +462,7 @@ func TestServerAPIDocument(t *testing.T) {
 }
 
 func TestAPICanBePlainBesideTLS(t *testing.T) {
-	cert, key, _ := writeCertificate(t, t.TempDir(), 1)
+	cert, key, _ := certs.WriteSelfSigned(t, t.TempDir())
 	b, _ := startAPI(t, startCore(t), func(c *Config) {
 		c.Listen.HTTPS, c.Listen.Cert, c.Listen.Key, c.Listen.APIPlain = "127.0.0.1:0", cert, key, true
 	})

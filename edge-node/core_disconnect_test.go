@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -26,7 +27,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)
-	cert, key, roots := writeCertificate(t, t.TempDir(), 1)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
 	e := startEdge(t, core, func(c *Config) {
 		c.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0", QUIC: "127.0.0.1:0", Cert: cert, Key: key}
 	})
@@ -62,7 +63,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 func TestCloseFramesOfferUDPOnlyToClientsOverUDP(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
-	cert, key, roots := writeCertificate(t, t.TempDir(), 1)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
 	e := startEdge(t, core, func(c *Config) {
 		c.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0", QUIC: "127.0.0.1:0", Cert: cert, Key: key}
 		c.Limits.MaxConnections = 1

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -192,7 +193,7 @@ func edgeBehind(t *testing.T, n *nat, change func(*Config)) (e *Edge, raw string
 	t.Helper()
 	core := startCore(t)
 	sign, trust := signer(t)
-	cert, key, _ := writeCertificate(t, t.TempDir(), 1)
+	cert, key, _ := certs.WriteSelfSigned(t, t.TempDir())
 	n.atServer(t, func() {
 		e = startEdge(t, core, trust, func(c *Config) {
 			c.Listen = Listen{HTTP: natServer + ":0", TCP: natServer + ":0", QUIC: natServer + ":0", Cert: cert, Key: key}

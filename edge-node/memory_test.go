@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -53,7 +54,7 @@ func TestMemoryPressureShedsAndRecovers(t *testing.T) {
 
 func TestFullEdgeLimitsHandshakes(t *testing.T) {
 	need.Tier(t, need.Slow)
-	cert, key, roots := writeCertificate(t, t.TempDir(), 1)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
 	e := startEdge(t, startCore(t), func(c *Config) {
 		c.Listen = Listen{HTTPS: "127.0.0.1:0", TCPS: "127.0.0.1:0", QUIC: "127.0.0.1:0", Cert: cert, Key: key}
 		c.Limits.MaxConnections = 1

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -74,7 +75,7 @@ func TestSDKLosesNothingDuringMoves(t *testing.T) {
 func nothingIsLost(t *testing.T, scheme string) {
 	const members, publishers, each = 8, 3, 150
 	core := startCore(t)
-	cert, key, roots := writeCertificate(t, t.TempDir(), 1)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
 	listen := Listen{HTTP: "127.0.0.1:0"}
 	if scheme != "ws" {
 		listen = Listen{QUIC: "127.0.0.1:0", Cert: cert, Key: key}

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/transport"
@@ -31,7 +32,7 @@ type machine struct {
 func startMachine(t *testing.T, core *coretest.Core, change ...func(*Config)) *machine {
 	t.Helper()
 	sign, trust := signer(t)
-	cert, key, roots := writeCertificate(t, t.TempDir(), 1)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
 	m := &machine{
 		t: t, tls: &tls.Config{RootCAs: roots},
 		shop:   sign("shop", time.Hour, token.Grant{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()}),

@@ -2,8 +2,6 @@ package adapter
 
 import (
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"io"
 	"log/slog"
 	"net/http"
@@ -13,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 )
 
 func request(t *testing.T, path string) *http.Request {
@@ -156,19 +156,8 @@ func TestLargeHeadersAndHTTP2AreRefused(t *testing.T) {
 func TestCertificateIsRenewed(t *testing.T) {
 	dir := t.TempDir()
 	cfg := Config{Open: true, Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key")}
-	a := newCA(t)
-	install := func(name string) {
-		c := a.of(name)
-		key, err := x509.MarshalPKCS8PrivateKey(c.PrivateKey)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for path, block := range map[string]*pem.Block{cfg.Cert: {Type: "CERTIFICATE", Bytes: c.Certificate[0]}, cfg.Key: {Type: "PRIVATE KEY", Bytes: key}} {
-			if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
+	ca := certs.SelfSigned(t)
+	install := func(name string) { ca.IssueUser(name).Write(dir) }
 	install("first")
 	s := serve(t, cfg, steady)
 	shown := func() string {

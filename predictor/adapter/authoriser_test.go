@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	authorisation "k8s.io/api/authorization/v1"
 
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 )
 
 const (
@@ -27,16 +27,16 @@ func onlyScaler(q authorisation.SubjectAccessReviewSpec) bool {
 }
 
 func TestAuthoriserDecisions(t *testing.T) {
-	proxies, users, strangers := newCA(t), newCA(t), newCA(t)
+	proxies, users, strangers := certs.SelfSigned(t), certs.SelfSigned(t), certs.SelfSigned(t)
 	c := newCluster(t, proxies, users)
 	c.may = onlyScaler
 	c.tokens = map[string]user{"good": {Username: scale}, "other": {Username: "bob"}}
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
-	proxy := proxies.of("front-proxy")
+	proxy := proxies.IssueUser("front-proxy")
 	named := []string{"X-Remote-User", scale}
 	master := []string{"X-Remote-User", "system:kube-aggregator", "X-Remote-Group", "system:masters"}
 	for name, test := range map[string]struct {
-		cert    *tls.Certificate
+		cert    *certs.Certificate
 		headers []string
 		code    int
 	}{
@@ -45,23 +45,23 @@ func TestAuthoriserDecisions(t *testing.T) {
 		"the proxy names an administrator":      {proxy, master, 200},
 		"the proxy names nobody":                {proxy, nil, 401},
 		"headers without a certificate":         {nil, master, 403},
-		"headers with a stranger's certificate": {strangers.of("front-proxy"), master, 401},
-		"headers with another name":             {proxies.of("kubelet"), master, 401},
-		"headers with a user's certificate":     {users.of("bob"), master, 403},
-		"headers with a certificate for servers": {proxies.issue(func(c *x509.Certificate) {
+		"headers with a stranger's certificate": {strangers.IssueUser("front-proxy"), master, 401},
+		"headers with another name":             {proxies.IssueUser("kubelet"), master, 401},
+		"headers with a user's certificate":     {users.IssueUser("bob"), master, 403},
+		"headers with a certificate for servers": {proxies.Issue(func(c *x509.Certificate) {
 			c.Subject.CommonName, c.ExtKeyUsage = "front-proxy", []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 		}), master, 401},
-		"headers with an old certificate": {proxies.issue(func(c *x509.Certificate) {
+		"headers with an old certificate": {proxies.Issue(func(c *x509.Certificate) {
 			c.Subject.CommonName, c.NotAfter = "front-proxy", time.Now().Add(-time.Minute)
 		}), master, 401},
-		"the certificate of one who may":          {users.of(scale), nil, 200},
-		"the certificate of one who may not":      {users.of("bob"), nil, 403},
-		"the certificate of an administrator":     {users.of("root", "system:masters"), nil, 200},
-		"a certificate without a name":            {users.of("", "system:masters"), nil, 401},
+		"the certificate of one who may":          {users.IssueUser(scale), nil, 200},
+		"the certificate of one who may not":      {users.IssueUser("bob"), nil, 403},
+		"the certificate of an administrator":     {users.IssueUser("root", "system:masters"), nil, 200},
+		"a certificate without a name":            {users.IssueUser("", "system:masters"), nil, 401},
 		"the token of one who may":                {nil, []string{"Authorization", "Bearer good"}, 200},
 		"the token of one who may not":            {nil, []string{"Authorization", "bearer  other"}, 403},
 		"a token that nobody knows":               {nil, []string{"Authorization", "Bearer bad"}, 401},
-		"a token beside a stranger's certificate": {strangers.of("x"), []string{"Authorization", "Bearer good"}, 200},
+		"a token beside a stranger's certificate": {strangers.IssueUser("x"), []string{"Authorization", "Bearer good"}, 200},
 		"a password":                    {nil, []string{"Authorization", "Basic Z29vZA=="}, 403},
 		"nothing":                       {nil, nil, 403},
 		"one who may, as somebody else": {proxy, append([]string{"Impersonate-User", "root"}, named...), 400},
@@ -77,7 +77,7 @@ func TestAuthoriserDecisions(t *testing.T) {
 // The cluster's decision must be based on everything that the proxy says about the
 // user, and on the requested metric.
 func TestAuthoriserReviewsUserAccess(t *testing.T) {
-	proxies := newCA(t)
+	proxies := certs.SelfSigned(t)
 	c := newCluster(t, proxies, proxies)
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
 	messages := []string{
@@ -91,7 +91,7 @@ func TestAuthoriserReviewsUserAccess(t *testing.T) {
 	ofPath.NonResourceAttributes = &authorisation.NonResourceAttributes{Path: groupPath, Verb: "get"}
 	for path, want := range map[string]authorisation.SubjectAccessReviewSpec{load: ofMetric, groupPath: ofPath} {
 		for range 2 { // the second time the response is in the cache
-			if code, body := s.request(proxies.of("front-proxy"), "GET", path, messages...); code != 403 {
+			if code, body := s.request(proxies.IssueUser("front-proxy"), "GET", path, messages...); code != 403 {
 				t.Errorf("%s: %d %s", path, code, body)
 			}
 		}
@@ -119,7 +119,7 @@ func TestAuthoriserReviewsUserAccess(t *testing.T) {
 }
 
 func TestAuthoriserFailsClosed(t *testing.T) {
-	proxies, users := newCA(t), newCA(t)
+	proxies, users := certs.SelfSigned(t), certs.SelfSigned(t)
 	c := newCluster(t, proxies, users)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
 	kubeconfig := c.kubeconfig()
@@ -129,14 +129,14 @@ func TestAuthoriserFailsClosed(t *testing.T) {
 	}
 	c.stop()
 	for name, test := range map[string]struct {
-		cert    *tls.Certificate
+		cert    *certs.Certificate
 		headers []string
 		code    int
 	}{
-		"rights":                {proxies.of("front-proxy"), []string{"X-Remote-User", scale}, 503},
+		"rights":                {proxies.IssueUser("front-proxy"), []string{"X-Remote-User", scale}, 503},
 		"a token":               {nil, []string{"Authorization", "Bearer good"}, 503},
 		"nobody":                {nil, nil, 503},
-		"the API server itself": {proxies.of("front-proxy"), []string{"X-Remote-User", "a", "X-Remote-Group", "system:masters"}, 200},
+		"the API server itself": {proxies.IssueUser("front-proxy"), []string{"X-Remote-User", "a", "X-Remote-Group", "system:masters"}, 200},
 	} {
 		if code, body := s.request(test.cert, "GET", load, test.headers...); code != test.code {
 			t.Errorf("%s: %d %s, want %d", name, code, body, test.code)
@@ -155,7 +155,7 @@ func TestAuthoriserFailsClosed(t *testing.T) {
 
 // While an API server is being updated, each connection breaks once.
 func TestBrokenConnectionIsNoRefusal(t *testing.T) {
-	a := newCA(t)
+	a := certs.SelfSigned(t)
 	c := newCluster(t, a, a)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
@@ -202,15 +202,15 @@ func TestAuthoriserRefusesOddResponses(t *testing.T) {
 }
 
 func TestTrustFollowsTheCluster(t *testing.T) {
-	old, users, next := newCA(t), newCA(t), newCA(t)
+	old, users, next := certs.SelfSigned(t), certs.SelfSigned(t), certs.SelfSigned(t)
 	c := newCluster(t, old, users)
 	c.may = onlyScaler
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
-	request := func(a *testCA, header string) int {
-		code, _ := s.request(a.of("front-proxy"), "GET", load, header, scale)
+	request := func(a *certs.Certificate, header string) int {
+		code, _ := s.request(a.IssueUser("front-proxy"), "GET", load, header, scale)
 		return code
 	}
-	until := func(what string, a *testCA, header string, want int) {
+	until := func(what string, a *certs.Certificate, header string, want int) {
 		t.Helper()
 		await.True(t, what, func() bool { return request(a, header) == want })
 	}
@@ -224,12 +224,12 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 		data[key] = value
 		return data
 	}
-	c.trust(with("requestheader-client-ca-file", old.pem+next.pem))
+	c.trust(with("requestheader-client-ca-file", old.PEM()+next.PEM()))
 	until("both authorities count", next, header, 200)
 	if code := request(old, header); code != 200 {
 		t.Errorf("the old one beside the new one: %d", code)
 	}
-	c.trust(with("requestheader-client-ca-file", next.pem))
+	c.trust(with("requestheader-client-ca-file", next.PEM()))
 	until("the old authority counts no more", old, header, 401)
 	c.trust(with("requestheader-username-headers", `["X-Name"]`))
 	until("another header names users", next, "X-Name", 200)
@@ -241,14 +241,14 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 }
 
 func TestTrustConfigMap(t *testing.T) {
-	a := newCA(t)
+	a := certs.SelfSigned(t)
 	for name, test := range map[string]struct {
 		data map[string]string
 		bad  string
 	}{
 		"nothing":        {nil, ""},
 		"no certificate": {map[string]string{"requestheader-client-ca-file": "x"}, "requestheader-client-ca-file"},
-		"no list":        {map[string]string{"client-ca-file": a.pem, "requestheader-allowed-names": "front-proxy"}, "requestheader-allowed-names"},
+		"no list":        {map[string]string{"client-ca-file": a.PEM(), "requestheader-allowed-names": "front-proxy"}, "requestheader-allowed-names"},
 	} {
 		got, err := readTrust(test.data)
 		if test.bad != "" {
@@ -262,7 +262,7 @@ func TestTrustConfigMap(t *testing.T) {
 		}
 		// Without a CA, x509 would use those of the machine, and the error
 		// would be another one.
-		if u, err := got.identify([]*x509.Certificate{a.of("system:admin").Leaf}, nil); err == nil || !strings.Contains(err.Error(), "names no authority") {
+		if u, err := got.identify([]*x509.Certificate{a.IssueUser("system:admin").Leaf}, nil); err == nil || !strings.Contains(err.Error(), "names no authority") {
 			t.Errorf("%s: %+v, %v", name, u, err)
 		}
 	}

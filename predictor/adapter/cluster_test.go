@@ -2,18 +2,11 @@ package adapter
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"log/slog"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -27,6 +20,8 @@ import (
 	authorisation "k8s.io/api/authorization/v1"
 	core "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 )
 
 // A cluster is the part of a Kubernetes API that the adapter uses: tokens,
@@ -52,9 +47,9 @@ type cluster struct {
 
 // newCluster trusts proxies of one CA, with the name "front-proxy", and users
 // of another one.
-func newCluster(t *testing.T, proxies, users *testCA) *cluster {
+func newCluster(t *testing.T, proxies, users *certs.Certificate) *cluster {
 	c := &cluster{t: t, trusted: map[string]string{
-		"client-ca-file": users.pem, "requestheader-client-ca-file": proxies.pem, "requestheader-allowed-names": `["front-proxy"]`,
+		"client-ca-file": users.PEM(), "requestheader-client-ca-file": proxies.PEM(), "requestheader-allowed-names": `["front-proxy"]`,
 		"requestheader-username-headers": `["X-Remote-User"]`, "requestheader-uid-headers": `["X-Remote-Uid"]`,
 		"requestheader-group-headers": `["X-Remote-Group"]`, "requestheader-extra-headers-prefix": `["X-Remote-Extra-"]`,
 	}, changed: make(chan struct{}), down: make(chan struct{})}
@@ -187,56 +182,6 @@ func (c *cluster) kubeconfig() string {
 	return path
 }
 
-// A testCA signs certificates.
-type testCA struct {
-	t    *testing.T
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-	pem  string
-}
-
-func newCA(t *testing.T) *testCA {
-	a := &testCA{t: t}
-	own := a.issue(func(c *x509.Certificate) {
-		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid, c.KeyUsage, c.ExtKeyUsage = "authority", true, true, x509.KeyUsageCertSign, nil
-	})
-	a.cert, a.key = own.Leaf, own.PrivateKey.(*ecdsa.PrivateKey)
-	a.pem = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate[0]}))
-	return a
-}
-
-// issue creates a client certificate, after change has modified it.
-func (a *testCA) issue(change func(*x509.Certificate)) *tls.Certificate {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	c := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}
-	change(c)
-	parent, signer := a.cert, a.key
-	if parent == nil {
-		parent, signer = c, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, parent, &key.PublicKey, signer)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
-}
-
-// of creates a client certificate for a user.
-func (a *testCA) of(name string, groups ...string) *tls.Certificate {
-	return a.issue(func(c *x509.Certificate) { c.Subject = pkix.Name{CommonName: name, Organization: groups} })
-}
-
 // A served is a server that runs until the test ends or stop is called.
 type served struct {
 	t    *testing.T
@@ -267,10 +212,10 @@ func serve(t *testing.T, cfg Config, published Published) *served {
 }
 
 // client returns a client that presents a certificate, or none.
-func client(t *testing.T, cert *tls.Certificate) *http.Client {
+func client(t *testing.T, cert *certs.Certificate) *http.Client {
 	secure := &tls.Config{InsecureSkipVerify: true}
 	if cert != nil {
-		secure.Certificates = []tls.Certificate{*cert}
+		secure.Certificates = []tls.Certificate{cert.Certificate}
 	}
 	transport := &http.Transport{TLSClientConfig: secure, ForceAttemptHTTP2: true}
 	t.Cleanup(transport.CloseIdleConnections)
@@ -278,7 +223,7 @@ func client(t *testing.T, cert *tls.Certificate) *http.Client {
 }
 
 // request is like do, but returns the status code instead of the whole response.
-func (s *served) request(cert *tls.Certificate, method, path string, headers ...string) (int, string) {
+func (s *served) request(cert *certs.Certificate, method, path string, headers ...string) (int, string) {
 	s.t.Helper()
 	response, body := s.do(cert, method, path, headers...)
 	return response.StatusCode, body
@@ -286,7 +231,7 @@ func (s *served) request(cert *tls.Certificate, method, path string, headers ...
 
 // do sends one request on a new connection, and returns the response and its body. headers
 // are names and values in turn.
-func (s *served) do(cert *tls.Certificate, method, path string, headers ...string) (http.Response, string) {
+func (s *served) do(cert *certs.Certificate, method, path string, headers ...string) (http.Response, string) {
 	s.t.Helper()
 	r, err := http.NewRequestWithContext(s.t.Context(), method, s.url+path, nil)
 	if err != nil {

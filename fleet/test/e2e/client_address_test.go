@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -84,9 +85,8 @@ type proxiedSite struct {
 
 func startProxiedSite(t *testing.T, flags ...string) *proxiedSite {
 	t.Helper()
-	public := target{Cluster: &rig.Cluster{Dir: t.TempDir()}}
-	cert, key := public.certificate(t)
-	s := &proxiedSite{ports: map[string]string{"wss": rig.FreeAddress(t), "tcps": rig.FreeAddress(t)}, secure: &tls.Config{RootCAs: public.roots}}
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
+	s := &proxiedSite{ports: map[string]string{"wss": rig.FreeAddress(t), "tcps": rig.FreeAddress(t)}, secure: &tls.Config{RootCAs: roots}}
 	s.Cluster, _ = twoRegions(t, append([]string{
 		"--limits-per-address=1", "--listen-https", s.ports["wss"], "--listen-tcps", s.ports["tcps"], "--listen-cert", cert, "--listen-key", key,
 	}, flags...)...)

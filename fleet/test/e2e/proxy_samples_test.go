@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -26,8 +27,7 @@ func TestProxySamplesPassAllClientTraffic(t *testing.T) {
 	c.SetPolicies(t, &rpc.Policy{Pattern: "film", Track: rpc.TrackPublic})
 	edge := c.NewEdge(t, "edge", c.Addresses, "--listen-http", clients, "--listen-api", api, "--proxy-trusted", "127.0.0.0/8")
 	rig.Launch(t, edge)
-	public := target{Cluster: c}
-	cert, key := public.certificate(t)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
 
 	// sample reads a sample, and replaces each key of changes with its value.
 	sample := func(t *testing.T, name, backend string, changes map[string]string) string {
@@ -63,7 +63,7 @@ func TestProxySamplesPassAllClientTraffic(t *testing.T) {
 				start(t, address, backend)
 				return awaitPort(t, address)
 			}
-			checkClientTraffic(t, c, name, proxy(clients), proxy(api), &tls.Config{RootCAs: public.roots})
+			checkClientTraffic(t, c, name, proxy(clients), proxy(api), &tls.Config{RootCAs: roots})
 			if log := edge.Output(t); strings.Contains(log, "X-Forwarded-For") {
 				t.Errorf("the proxy does not report the client's address:\n%s", log)
 			}
@@ -72,7 +72,7 @@ func TestProxySamplesPassAllClientTraffic(t *testing.T) {
 				w.Header().Set("Received", r.Header.Get("X-Forwarded-For"))
 			}))
 			defer echo.Close()
-			checkForwardedIsAppended(t, proxy(echo.Listener.Addr().String()), &tls.Config{RootCAs: public.roots})
+			checkForwardedIsAppended(t, proxy(echo.Listener.Addr().String()), &tls.Config{RootCAs: roots})
 		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -99,9 +100,8 @@ func startSoak(t *testing.T) *soakCluster {
 	})}
 	s.TokenTTL = longestSoak + time.Hour
 	s.SetPolicies(t, &rpc.Policy{Pattern: "*", RetainMessages: 100, RetainAgeMs: 30_000, IdleMs: 5000, PresenceEvents: true})
-	signer := &target{Cluster: s.Cluster}
-	cert, key := signer.certificate(t)
-	s.tls = &tls.Config{RootCAs: signer.roots, MinVersion: tls.VersionTLS13}
+	cert, key, roots := certs.WriteSelfSigned(t, s.Dir)
+	s.tls = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}
 	s.flags = []string{
 		"--listen-http=", "--listen-cert", cert, "--listen-key", key,
 		"--drain", "2s", "--core-age", "1m",

@@ -4,17 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
-	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 )
 
 // A target is the cluster that hostile clients connect to: one core and two edges, as an
@@ -54,7 +48,8 @@ func startTarget(t testing.TB) *target {
 	}
 	g.AddCore(t, "c1", "--bootstrap", "--log-level", "debug")
 	g.http, g.tcp, g.https, g.tls = rig.FreeAddress(t), rig.FreeAddress(t), rig.FreeAddress(t), rig.FreeAddress(t)
-	cert, key := g.certificate(t)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
+	g.roots = roots
 	g.edge(t, "--listen-http", g.http, "--listen-tcp", g.tcp,
 		"--listen-https", g.https, "--listen-tcps", g.tls, "--listen-cert", cert, "--listen-key", key)
 	http2, tcp2 := rig.FreeAddress(t), rig.FreeAddress(t)
@@ -69,40 +64,6 @@ func startTarget(t testing.TB) *target {
 func (g *target) edge(t testing.TB, flags ...string) {
 	common := []string{"--log-level", "debug", "--limits-per-user", "100", "--drain", "500ms", "--write-stall", writeStall.String()}
 	g.Edges = append(g.Edges, g.NewEdge(t, fmt.Sprint("e", len(g.Edges)+1), g.Addresses, append(common, flags...)...))
-}
-
-// certificate creates a self-signed certificate for the client listeners.
-func (g *target) certificate(t testing.TB) (cert, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(rig.Month), IsCA: true, BasicConstraintsValid: true,
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	parsed, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	g.roots = x509.NewCertPool()
-	g.roots.AddCert(parsed)
-	cert, key = filepath.Join(g.Dir, "public.crt"), filepath.Join(g.Dir, "public.key")
-	for path, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "PRIVATE KEY", Bytes: secret}} {
-		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return cert, key
 }
 
 // metric sums the samples of a process whose line begins with prefix: a name, or a name with

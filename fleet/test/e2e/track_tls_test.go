@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -21,12 +22,12 @@ func TestTrackOverTLS(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
 	https, api := rig.FreeAddress(t), rig.FreeAddress(t)
-	cert, key := g.certificate(t)
+	cert, key, roots := certs.WriteSelfSigned(t, t.TempDir())
 	g.edge(t, "--listen-http", rig.FreeAddress(t), "--listen-tcp", rig.FreeAddress(t),
 		"--listen-https", https, "--listen-api", api, "--listen-cert", cert, "--listen-key", key)
 	rig.Launch(t, g.Edges[2])
 	g.SetPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic})
-	player := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: g.roots}}}
+	player := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
 	defer player.CloseIdleConnections()
 	fetch := func(method, query, body string) string {
 		request, err := http.NewRequestWithContext(t.Context(), method, "https://"+https+"/v1/tracks/dplayer/v3/"+query, strings.NewReader(body))

@@ -4,12 +4,8 @@ package acmetest
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"os"
@@ -21,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -115,22 +112,7 @@ func serverCertificate(t testing.TB, listen string) (certFile, keyFile string) {
 	t.Helper()
 	host, _, err := net.SplitHostPort(listen)
 	must(t, err)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
-
-	template := &x509.Certificate{
-		NotBefore:   time.Now().Add(-time.Hour),
-		NotAfter:    time.Now().Add(rig.Month),
-		IPAddresses: []net.IP{net.ParseIP(host), net.IPv4(127, 0, 0, 1)},
-	}
-	template.Subject.CommonName = "Pebble"
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	must(t, err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	must(t, err)
-
-	return write(t, "pebble.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})),
-		write(t, "pebble.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	return certs.SelfSigned(t, net.ParseIP(host)).Write(t.TempDir())
 }
 
 func write(t testing.TB, name string, data []byte) string {
