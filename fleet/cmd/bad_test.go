@@ -98,7 +98,7 @@ func TestBadInput(t *testing.T) {
 	for wantText, set := range map[string]func(on bool){
 		"eu-1: barrage-edge is suspended by hand; flux resume":         func(on bool) { w.partSuspended["eu-1"] = on },
 		"eu-1 is unknown: the source flux-system is suspended by hand": func(on bool) { w.sourceSuspended["eu-1"] = on },
-		"the API server rejected the credentials of the kubeconfig":    func(on bool) { w.code["eu-1"] = map[bool]int{true: http.StatusUnauthorized}[on] },
+		"the API server rejected the credentials of the kubeconfig":    func(on bool) { w.clusters["eu-1"].Fail("*", map[bool]int{true: http.StatusUnauthorized}[on]) },
 	} {
 		w.mu.Lock()
 		set(true)

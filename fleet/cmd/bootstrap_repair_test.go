@@ -1,8 +1,6 @@
 package cmd
 
 import (
-	"maps"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +13,7 @@ func TestBootstrapWritesSecretsThatCannotWait(t *testing.T) {
 	s := newSite(t, "certificates: auto", "certificates: secret")
 	for _, cluster := range siteClusters {
 		for _, holder := range []string{"core-" + cluster + "-0", "edge", "federation"} {
-			s.objects[cluster+"/barrage/secrets/"+holder+"-tls"] = fields{"apiVersion": "v1", "kind": "Secret"}
+			s.clusters[cluster].Put("barrage/secrets/"+holder+"-tls", "{}")
 		}
 	}
 	s.withCore()
@@ -53,7 +51,7 @@ func TestBootstrapWritesSecretsThatCannotWait(t *testing.T) {
 		s.merge()
 		s.change(func() {
 			s.tokens["new-push"] = true
-			delete(s.objects, "ap-1/flux-system/secrets/fleet-git")
+			s.clusters["ap-1"].Delete("flux-system/secrets/fleet-git")
 		})
 		t.Setenv("GIT_TOKEN", "new-push")
 
@@ -74,7 +72,7 @@ func TestBootstrapAfterLossOfControllersCluster(t *testing.T) {
 	s.stopController()
 	s.change(func() {
 		s.down = "sa-1"
-		maps.DeleteFunc(s.objects, func(key string, _ fields) bool { return strings.HasPrefix(key, "sa-1/") })
+		s.clusters["sa-1"].Delete("*/*/*")
 		s.cores.pods["learner-sa-1-0"].stop()
 		delete(s.cores.pods, "learner-sa-1-0")
 	})

@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"crypto/tls"
-	"encoding/base64"
 	"os"
 	"regexp"
 	"strings"
@@ -31,12 +30,10 @@ func TestBootstrapOnRunningFleet(t *testing.T) {
 }
 
 func testWaitsForCauseInsteadOfQueuedPart(t *testing.T, s *site) {
-	s.change(func() {
-		for part, reason := range map[string]string{"barrage-controller": "DependencyNotReady", "barrage-core": "Progressing"} {
-			status := s.objects["eu-1/flux-system/kustomizations/"+part]["status"].(fields)
-			status["conditions"] = []any{fields{"type": "Ready", "status": "False", "reason": reason, "message": reason}}
-		}
-	})
+	for part, reason := range map[string]string{"barrage-controller": "DependencyNotReady", "barrage-core": "Progressing"} {
+		condition := fields{"type": "Ready", "status": "False", "reason": reason, "message": reason}
+		s.clusters["eu-1"].Patch("flux-system/kustomizations/"+part, fields{"status": fields{"conditions": []fields{condition}}})
+	}
 
 	_, err := s.bootstrap("--timeout", "1ns")
 	wantError(t, err, "eu-1: barrage-core: Progressing")
@@ -74,11 +71,12 @@ func testDistrustsReportAfterLostAccess(t *testing.T, s *site) {
 	} {
 		s.stopController()
 		s.addLeader(pod, `{"leader": "`+pod+`", "source": "1", "reachable": ["eu-1", "us-1", "ap-1"]}`)
-		s.change(func() { delete(s.objects, secret) })
+		cluster, key, _ := strings.Cut(secret, "/")
+		s.clusters[cluster].Delete(key)
 
 		_, err := s.bootstrap("--api-server", "us-1="+s.api+"/ap-1", "--yes")
 		wantError(t, err, "interrupted")
-		s.change(func() { wantEqual(t, pod+" is deleted", s.objects["eu-1/barrage/pods/"+pod] == nil, true) })
+		wantEqual(t, pod+" exists", s.clusters["eu-1"].Has("barrage/pods/"+pod), false)
 	}
 }
 
@@ -86,11 +84,9 @@ func testAuthorizeKeepsAddressForPods(t *testing.T, s *site) {
 	// The user's own addresses are local, as with a tunnel. No controller runs, so nothing connects to this one.
 	const forPods = "https://k8s.us.test:6443"
 	s.stopController()
-	s.change(func() {
-		config := strings.Replace(s.entry("eu-1/barrage/secrets/controller-kubeconfig", "kubeconfig"), "token-of-us-1", "old-token", 1)
-		config = regexp.MustCompile(`server: \S+\n  name: us-1`).ReplaceAllString(config, "server: "+forPods+"\n  name: us-1")
-		s.objects["eu-1/barrage/secrets/controller-kubeconfig"]["data"] = fields{"kubeconfig": base64.StdEncoding.EncodeToString([]byte(config))}
-	})
+	config := strings.Replace(s.secret("eu-1/barrage/controller-kubeconfig", "kubeconfig"), "token-of-us-1", "old-token", 1)
+	config = regexp.MustCompile(`server: \S+\n  name: us-1`).ReplaceAllString(config, "server: "+forPods+"\n  name: us-1")
+	s.clusters["eu-1"].Patch("barrage/secrets/controller-kubeconfig", fields{"data": fields{"kubeconfig": []byte(config)}})
 
 	must(t, "authorize", s.file, "--kubeconfig", s.kubeconfig)
 	wantText(t, s.secret("eu-1/barrage/controller-kubeconfig", "kubeconfig"), forPods, "token-of-us-1")
@@ -143,7 +139,7 @@ func testKeepsKeysAndSecrets(t *testing.T, s *site) {
 		t.Fatal(err)
 	}
 	s.change(func() {
-		delete(s.objects, "us-1/barrage/secrets/edge-public-tls")
+		s.clusters["us-1"].Delete("barrage/secrets/edge-public-tls")
 		s.writes = nil
 	})
 	s.mustBootstrap("--recover-keys")
@@ -160,7 +156,7 @@ func testReplacesCredentialsWhileClusterIsDown(t *testing.T, s *site) {
 	s.change(func() {
 		s.down = "ap-1"
 		s.tokens = map[string]bool{"second-push": true, "pull-token": false}
-		delete(s.objects, "us-1/barrage/secrets/ca")
+		s.clusters["us-1"].Delete("barrage/secrets/ca")
 	})
 	t.Setenv("GIT_TOKEN", "second-push")
 	s.refusesToRun(nil, "nothing was changed", "ap-1")

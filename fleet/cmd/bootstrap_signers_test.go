@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -49,13 +48,13 @@ func testAdoptsFleetWithOneBranch(t *testing.T, s *site) {
 	gittest.Push(t, s.work, "one branch", signed...)
 
 	var earlierSecrets []string
-	s.change(func() {
-		maps.DeleteFunc(s.objects, func(key string, _ fields) bool {
-			return strings.Contains(key, "controller") && strings.Contains(key, "/barrage/")
-		})
-		earlierSecrets = slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !strings.Contains(key, "/secrets/") })
-		s.writes = nil
-	})
+	for name, c := range s.clusters {
+		c.Delete("barrage/*/*controller*")
+		for _, key := range c.Keys("*/secrets/*") {
+			earlierSecrets = append(earlierSecrets, name+"/"+key)
+		}
+	}
+	s.change(func() { s.writes = nil })
 	s.refusesToRun(nil, "one branch", "barrage fleet migrate")
 
 	must(t, "migrate", s.file, "--repo", s.remote, "--sign", s.keys+"/signer", "--signers", s.keys+"/signer.pub")

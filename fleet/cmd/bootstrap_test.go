@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -46,9 +47,8 @@ func TestBootstrapSetsUpFleetOnce(t *testing.T) {
 	wantEqual(t, "the CA in ap-1", s.secret("ap-1/barrage/ca", "ca.key"), contentOf(t, s.keys+"/pki/ca.key"))
 	wantEqual(t, "the merged file", s.show("main", "fleet/fleet.yaml")+"\n", contentOf(t, s.file))
 	wantText(t, s.secret("us-1/flux-system/registry", ".dockerconfigjson"), s.registry, "pull-token")
-	s.change(func() {
-		wantEqual(t, "the patched source", s.objects["ap-1/flux-system/gitrepositories/flux-system"]["spec"].(fields)["timeout"], any("77s"))
-	})
+	source := fakekube.Get[fields](s.clusters["ap-1"], "flux-system/gitrepositories/flux-system")
+	wantEqual(t, "the patched source", source["spec"].(fields)["timeout"], any("77s"))
 	if _, err := pki.Load(s.keys+"/operator", nil); err != nil {
 		t.Errorf("the operator's certificate: %v", err)
 	}
@@ -151,19 +151,16 @@ func TestBootstrapNeverInstallsOverFlux(t *testing.T) {
 	s.refuses = func(write string) bool { return strings.Contains(write, "/gitrepositories/") }
 	_, err := s.bootstrap("--yes")
 	wantError(t, err, "eu-1: apply the GitRepository")
-	s.change(func() {
-		delete(s.objects["eu-1//namespaces/flux-system"]["metadata"].(fields), "annotations")
-		s.refuses = func(string) bool { return false }
-	})
+	eu := s.clusters["eu-1"]
+	eu.Patch("/namespaces/flux-system", `{"metadata":{"annotations":null}}`)
+	s.change(func() { s.refuses = func(string) bool { return false } })
 	s.refusesToRun(nil, "eu-1", "Flux is already installed", "existing: true")
 
-	s.change(func() {
-		s.objects["eu-1/flux-system/kustomizations/flux-system"] = fields{"metadata": fields{"name": "flux-system"}, "spec": fields{"path": "./team"}}
-		for _, name := range []string{"source-controller", "kustomize-controller"} {
-			s.objects["eu-1/flux-system/deployments/"+name]["status"] = fields{"readyReplicas": 1}
-		}
-		s.writes = nil
-	})
+	eu.Put("flux-system/kustomizations/flux-system", `{"spec":{"path":"./team"}}`)
+	for _, name := range []string{"source-controller", "kustomize-controller"} {
+		eu.Patch("flux-system/deployments/"+name, `{"status":{"readyReplicas":1}}`)
+	}
+	s.change(func() { s.writes = nil })
 	s.refusesToRun(nil, "eu-1", "applies ./team")
 
 	gittest.Git(t, s.remote, "branch", "-D", "rendered")
@@ -199,7 +196,7 @@ func TestBootstrapWithCertManagerAndIdentityProvider(t *testing.T) {
 	text := contentOf(t, s.file)
 	s.edit(text[strings.Index(text, "  keys:  "):strings.Index(text, "\nfederation:")], "  jwks: https://id.example.com/keys\n")
 	for _, cluster := range siteClusters {
-		s.objects[cluster+"//clusterissuers/letsencrypt"] = fields{"status": fields{"conditions": []any{fields{"type": "Ready", "status": "True"}}}}
+		s.clusters[cluster].Put("/clusterissuers/letsencrypt", `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`)
 	}
 
 	plan := s.bootstrapUntil("ap-1/")

@@ -3,14 +3,10 @@ package cmd
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"path"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -29,6 +25,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
 // running plays Flux and Kubernetes for the clusters eu-1 and us-1. Its core pods are real
@@ -43,12 +40,10 @@ type running struct {
 	// Guarded by world.mu.
 	revision string
 	files    map[string][]byte
-	failed   map[string]bool // by cluster
 	sets     map[string]*appsv1.StatefulSet
 	pods     map[string]*corePod
-	claims   map[string]*corev1.PersistentVolumeClaim // by node
-	disks    map[string]string                        // directory, by volume
-	retained []string
+	disks    map[string]string // directory, by node
+	volumes  int               // how many were created
 }
 
 type corePod struct {
@@ -61,7 +56,7 @@ func newRunning(t *testing.T, fleetFile string) *running {
 	remote, work := gittest.New(t)
 	k := &running{
 		world: &world{t: t, remote: remote, work: work, desc: filepath.Join(work, rollout.FleetFile)}, operator: filepath.Join(t.TempDir(), "operator"),
-		sets: map[string]*appsv1.StatefulSet{}, pods: map[string]*corePod{}, claims: map[string]*corev1.PersistentVolumeClaim{}, disks: map[string]string{},
+		sets: map[string]*appsv1.StatefulSet{}, pods: map[string]*corePod{}, disks: map[string]string{},
 	}
 	k.save(fleetFile)
 	must(t, "render", k.desc, "--out", work)
@@ -74,16 +69,18 @@ func newRunning(t *testing.T, fleetFile string) *running {
 	k.check(certificate.Write(k.operator))
 	k.flux, err = rollout.Open(t.Context(), gittest.Clone(t, remote, ""), rollout.RepoOptions{Branch: "main"})
 	k.check(err)
-	api := httptest.NewServer(http.HandlerFunc(k.serve))
-	t.Cleanup(api.Close)
+
+	k.clusters = newClusters(t, k.intercept, k.forward, "eu-1", "us-1")
+	for _, c := range k.clusters {
+		c.InstallFlux()
+		c.Put("/storageclasses/fast", `{"allowVolumeExpansion": true}`)
+	}
+	k.kubeconfig = fakekube.Serve(t, k.clusters["eu-1"], k.clusters["us-1"]).Kubeconfig
 	t.Cleanup(func() {
 		for _, pod := range k.pods {
 			pod.stop()
 		}
 	})
-	k.kubeconfig = gittest.Write(t, t.TempDir(), "kubeconfig", fmt.Sprintf(`
-clusters: [{name: eu, cluster: {server: "%s/eu-1"}}, {name: us, cluster: {server: "%[1]s/us-1"}}]
-contexts: [{name: eu-1, context: {cluster: eu}}, {name: us-1, context: {cluster: us}}]`, api.URL))
 	k.reconcile()
 	return k
 }
@@ -106,7 +103,7 @@ func (k *running) reconcile() (stopped []string) {
 		k.revision, k.files = head, files
 	}
 	sets, wanted := map[string]*appsv1.StatefulSet{}, map[string]bool{}
-	k.failed = map[string]bool{}
+	failed := map[string]bool{} // by cluster
 	for _, cluster := range []string{"eu-1", "us-1"} {
 		docs := bytes.Split(k.files["clusters/"+cluster[:2]+"/"+cluster+"/core/objects.yaml"], []byte("\n---\n"))
 		var settings corev1.ConfigMap
@@ -120,13 +117,14 @@ func (k *running) reconcile() (stopped []string) {
 			set := &appsv1.StatefulSet{}
 			k.check(yaml.Unmarshal(doc, set))
 			if old := k.sets[set.Name]; old != nil && !reflect.DeepEqual([]any{old.Spec.Selector, old.Spec.VolumeClaimTemplates}, []any{set.Spec.Selector, set.Spec.VolumeClaimTemplates}) {
-				set, k.failed[cluster] = old, true
+				set, failed[cluster] = old, true
 			}
 			sets[set.Name] = set
 			for i := range *set.Spec.Replicas {
 				name := fmt.Sprint(set.Name, "-", i)
 				wanted[name] = true
 				if k.pods[name] == nil {
+					k.provision(k.clusters[cluster], name, set)
 					k.start(name, set, settings.Data["core.yaml"])
 				} else if !reflect.DeepEqual(k.pods[name].template, set.Spec.Template) {
 					k.t.Fatalf("%s would restart", name)
@@ -142,22 +140,80 @@ func (k *running) reconcile() (stopped []string) {
 			stopped = append(stopped, name)
 		}
 	}
-	for _, claim := range k.claims {
-		claim.Status.Capacity = claim.Spec.Resources.Requests.DeepCopy()
+	for _, c := range k.clusters {
+		k.report(c, failed[c.Name])
 	}
 	return stopped
 }
 
+// report sets the objects of a cluster to what runs there, and enlarges its volumes.
+func (k *running) report(c *fakekube.Cluster, hasFailed bool) {
+	revision := "main@sha1:" + k.revision
+	c.Put("flux-system/gitrepositories/flux-system", fields{"status": fields{"artifact": fields{"revision": revision}}})
+	parts := fields{}
+	if !hasFailed {
+		parts["flux-system/kustomizations/barrage-core"] = fields{"status": fields{"lastAppliedRevision": revision}}
+	}
+	c.Replace("*/kustomizations/*", parts)
+
+	sets := fields{}
+	for name, set := range k.sets {
+		if strings.Contains(name, c.Name) {
+			sets["barrage/statefulsets/"+name] = set
+		}
+	}
+	c.Replace("*/statefulsets/*", sets)
+
+	pods := fields{}
+	for name := range k.pods {
+		if strings.Contains(name, c.Name) {
+			pods["barrage/pods/"+name] = newPod("core", strings.HasSuffix(name, "-0"))
+		}
+	}
+	c.Replace("*/pods/*", pods)
+
+	for node := range k.disks {
+		if strings.Contains(node, c.Name) {
+			fakekube.Update(c, claimKey+node, func(claim *corev1.PersistentVolumeClaim) { claim.Status.Capacity = claim.Spec.Resources.Requests })
+		}
+	}
+}
+
+// claimKey is the beginning of the key of a node's claim.
+const claimKey = "barrage/persistentvolumeclaims/data-"
+
+// provision gives a node a claim and a volume, unless it has them.
+func (k *running) provision(c *fakekube.Cluster, node string, set *appsv1.StatefulSet) {
+	if c.Has(claimKey + node) {
+		return
+	}
+
+	k.volumes++
+	claim := set.Spec.VolumeClaimTemplates[0]
+	claim.Spec.VolumeName = fmt.Sprint("pv-", k.volumes)
+	claim.Spec.StorageClassName = new("fast")
+	c.Put("/persistentvolumes/"+claim.Spec.VolumeName, "{}")
+	c.Put(claimKey+node, claim)
+}
+
+// claim returns the claim of a node, or nil.
+func (k *running) claim(node string) *corev1.PersistentVolumeClaim {
+	for _, c := range k.clusters {
+		if strings.Contains(node, c.Name) {
+			return fakekube.Get[*corev1.PersistentVolumeClaim](c, claimKey+node)
+		}
+	}
+	return nil
+}
+
 func (k *running) start(name string, set *appsv1.StatefulSet, settings string) {
-	if k.claims[name] == nil {
-		claim := set.Spec.VolumeClaimTemplates[0].DeepCopy()
-		claim.Kind, claim.Name, claim.Spec.VolumeName, claim.Spec.StorageClassName = "PersistentVolumeClaim", "data-"+name, fmt.Sprint("pv-", len(k.disks)), new("fast")
-		k.claims[name], k.disks[claim.Spec.VolumeName] = claim, k.t.TempDir()
+	if k.disks[name] == "" {
+		k.disks[name] = k.t.TempDir()
 	}
 	cfg := core.Default()
 	_, err := config.ParseYAML("core.yaml", []byte(settings), &cfg)
 	k.check(err)
-	cfg.Node, cfg.Advertise, cfg.Data, cfg.Storage.Ballast = name, name+".test:7000", k.disks[k.claims[name].Spec.VolumeName], 1<<20
+	cfg.Node, cfg.Advertise, cfg.Data, cfg.Storage.Ballast = name, name+".test:7000", k.disks[name], 1<<20
 	cfg.Learner = slices.Contains(set.Spec.Template.Spec.Containers[0].Args, "--learner")
 	certificate, err := k.ca.Issue(pki.Core, name, nil, time.Hour)
 	k.check(err)
@@ -188,70 +244,38 @@ func (k *running) dial(ctx context.Context, address string) (net.Conn, error) {
 	return nil, errors.New("no such pod")
 }
 
-func (k *running) serve(w http.ResponseWriter, r *http.Request) {
-	cluster, name, parent := r.URL.Path[1:5], path.Base(r.URL.Path), path.Base(path.Dir(r.URL.Path))
-	if name == "portforward" {
-		if to, runs := k.routes.Load(parent); runs {
-			observetest.ForwardTo(w, r, to.(string))
-		}
-		return
+func (k *running) forward(w http.ResponseWriter, r *http.Request, pod string) {
+	if to, runs := k.routes.Load(pod); runs {
+		observetest.ForwardTo(w, r, to.(string))
+	}
+}
+
+// intercept checks each deletion, and applies it to what runs.
+func (k *running) intercept(c *fakekube.Cluster, r *fakekube.Request) (status int) {
+	if r.Verb != "delete" {
+		return 0
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	body, _ := io.ReadAll(r.Body)
-	node := strings.TrimPrefix(name, "data-")
-	var response any = map[string]any{"kind": "Object", "allowVolumeExpansion": true, "status": map[string]any{"artifact": map[string]any{"revision": "main@sha1:" + k.revision}}}
-	switch r.Method + " " + parent {
-	case "GET gitrepositories", "GET storageclasses", "GET namespaces":
-	case "GET persistentvolumeclaims":
-		response = k.claims[node]
-	case "PATCH persistentvolumeclaims":
-		_ = json.Unmarshal(body, k.claims[node])
-	case "PATCH persistentvolumes":
-		if string(body) == `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}` {
-			k.retained = append(k.retained, name)
-		}
-	case "DELETE persistentvolumeclaims":
-		if !slices.Contains(k.retained, k.claims[node].Spec.VolumeName) {
+
+	switch r.Resource {
+	case "persistentvolumeclaims":
+		node := strings.TrimPrefix(r.Name, "data-")
+		volume := fakekube.Get[corev1.PersistentVolume](c, "/persistentvolumes/"+k.claim(node).Spec.VolumeName)
+		if volume.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
 			k.t.Errorf("the data of %s is deleted", node)
 		}
-		delete(k.claims, node)
-	case "DELETE statefulsets":
-		if !bytes.Contains(body, []byte(`"Orphan"`)) {
-			k.t.Errorf("the pods of %s are deleted", name)
+		delete(k.disks, node)
+	case "statefulsets":
+		if r.Object["propagationPolicy"] != "Orphan" {
+			k.t.Errorf("the pods of %s are deleted", r.Name)
 		}
-		delete(k.sets, name)
-	case "DELETE pods":
-		if pod := k.pods[name]; pod != nil {
+		delete(k.sets, r.Name)
+	case "pods":
+		if pod := k.pods[r.Name]; pod != nil {
 			pod.stop()
-			delete(k.pods, name)
-		}
-	default:
-		response = map[string]any{"apiVersion": "v1", "kind": "ObjectList", "items": k.list(cluster, name)}
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(response)
-}
-
-func (k *running) list(cluster, resource string) (items []any) {
-	type object = map[string]any
-	add := func(kind, name string, item any) {
-		if kind == resource && strings.Contains(name, cluster) {
-			items = append(items, item)
+			delete(k.pods, r.Name)
 		}
 	}
-	if !k.failed[cluster] {
-		add("kustomizations", cluster, object{"metadata": object{"name": "barrage-core"}, "status": object{"lastAppliedRevision": "main@sha1:" + k.revision}})
-	}
-	for name, set := range k.sets {
-		add("statefulsets", name, set)
-	}
-	for name, claim := range k.claims {
-		add("persistentvolumeclaims", name, claim)
-	}
-	for name := range k.pods {
-		ready := object{"type": "Ready", "status": map[bool]string{true: "True", false: "False"}[strings.HasSuffix(name, "-0")]}
-		add("pods", name, object{"metadata": object{"name": name}, "status": object{"podIP": "127.0.0.1", "conditions": []object{ready}}})
-	}
-	return items
+	return 0
 }

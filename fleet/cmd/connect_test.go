@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
 type respondingNode struct {
@@ -28,23 +26,11 @@ func (respondingNode) GetNode(context.Context, *rpc.StatusRequest) (*rpc.NodeSta
 
 func TestConnectCarriesAnOperatorsCalls(t *testing.T) {
 	node := operatortest.Serve(t, respondingNode{})
-	mux := http.NewServeMux()
-	mux.HandleFunc("/api/v1/namespaces/barrage/pods", func(w http.ResponseWriter, r *http.Request) {
-		pod := `{"metadata":{"name":"core-0"},"status":{"podIP":"127.0.0.1"}}`
-		if strings.Contains(r.FormValue("labelSelector"), "instance=other") {
-			pod = ""
-		}
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprintf(w, `{"kind":"PodList","apiVersion":"v1","items":[%s]}`, pod)
-	})
-	mux.HandleFunc("/api/v1/namespaces/barrage/pods/core-0/portforward", func(w http.ResponseWriter, r *http.Request) { observetest.ForwardTo(w, r, node[1]) })
-	api := httptest.NewServer(mux)
-	defer api.Close()
-	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	text := fmt.Sprintf(`{"clusters":[{"name":"c","cluster":{"server":%q}}],"contexts":[{"name":"us-1","context":{"cluster":"c"}}]}`, api.URL)
-	if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	api := fakekube.New(t, "us-1")
+	api.Put("barrage/pods/core-0", `{"metadata":{"labels":{"app.kubernetes.io/name":"core","app.kubernetes.io/instance":"chat"}},"status":{"podIP":"127.0.0.1"}}`)
+	api.Forward = func(w http.ResponseWriter, r *http.Request, _ string) { observetest.ForwardTo(w, r, node[1]) }
+	kubeconfig := fakekube.Serve(t, api).Kubeconfig
+
 	const place = " --namespace barrage --kube-context us-1"
 	for line, refusal := range map[string]string{
 		"FILE":                    "",

@@ -16,9 +16,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// set fixes the items of a list in eu-1; see world.lists.
-func (w *world) set(resource, items string) { w.lists.Store("eu-1/"+resource, items) }
-
 // status checks what status prints, and whether --wait is satisfied.
 func (w *world) status(settled bool, wantText string, more ...string) {
 	w.t.Helper()
@@ -58,8 +55,8 @@ func TestExistingFlux(t *testing.T) {
 	if _, err := w.run("rollout"); err != nil || w.runs("ap-1") != next {
 		t.Fatal(err)
 	}
-	w.set("events", `{"lastTimestamp":"2026-01-02T03:04:05Z","message":"ours","involvedObject":{"name":"barrage-edge"}},
-		{"lastTimestamp":"2026-01-02T03:04:06Z","message":"theirs","involvedObject":{"name":"flux-system"}}`)
+	w.clusters["eu-1"].Put("gitops/events/1", `{"lastTimestamp":"2026-01-02T03:04:05Z","message":"ours","involvedObject":{"name":"barrage-edge"}}`)
+	w.clusters["eu-1"].Put("gitops/events/2", `{"lastTimestamp":"2026-01-02T03:04:06Z","message":"theirs","involvedObject":{"name":"flux-system"}}`)
 	w.status(true, "barrage-edge: ours")
 	if _, err := w.run("rollback", "a test"); err != nil || w.runs("ap-1") != good {
 		t.Error(err)
@@ -72,18 +69,21 @@ func TestExistingFlux(t *testing.T) {
 
 func TestRoleThatCannotListServicesStillWorks(t *testing.T) {
 	w := newWorld(t)
-	w.set("services", forbidden)
+	w.clusters["eu-1"].Fail("services", http.StatusForbidden)
 	w.status(true, "not checked in eu-1: the addresses of load balancers")
 }
 
 func TestForeignMetricsAPI(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
-	w.set("apiservices", `{"spec":{"service":{"namespace":"barrage","name":"predictor"}}}`)
+	eu := w.clusters["eu-1"]
+	const metricsAPI = "/apiservices/v1beta1.external.metrics.k8s.io"
+	eu.Put(metricsAPI, `{"spec":{"service":{"namespace":"barrage","name":"predictor"}}}`)
 	w.status(true, "")
-	w.set("apiservices", forbidden)
+	eu.Fail("apiservices", http.StatusForbidden)
 	w.status(true, "not checked in eu-1")
-	w.set("apiservices", `{"spec":{"service":{"namespace":"keda","name":"metrics"}}}`)
+	eu.Fail("apiservices", 0)
+	eu.Put(metricsAPI, `{"spec":{"service":{"namespace":"keda","name":"metrics"}}}`)
 	w.status(false, "belongs to the Service keda/metrics")
 	w.edit(next, "1.5.0")
 	w.refuses("eu-1: the external metrics API belongs to")
@@ -109,14 +109,14 @@ func TestUnreachableAddressIsNotReady(t *testing.T) {
 	w := newWorld(t)
 	w.save(strings.Replace(w.text(), "eu.example.com", balancer.Listener.Addr().String(), 1))
 	const service = `{"metadata":{"name":"edge","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-edge"}},"spec":{"type":"LoadBalancer"}`
-	w.set("services", service+`,"status":{"loadBalancer":{"ingress":[{"ip":"127.0.0.1"}]}}}`)
+	w.clusters["eu-1"].Put("barrage/services/edge", service+`,"status":{"loadBalancer":{"ingress":[{"ip":"127.0.0.1"}]}}}`)
 	w.status(false, "no targets")
 	w.status(true, "", "--skip-endpoints")
 	up.Store(true)
 	w.status(true, "")
 
-	w.set("services", service+"}")
-	w.set("events", `{"type":"Warning","lastTimestamp":"2026-01-02T03:04:05Z","message":"no subnet","involvedObject":{"name":"edge"}}`)
+	w.clusters["eu-1"].Put("barrage/services/edge", service+"}")
+	w.clusters["eu-1"].Put("barrage/events/1", `{"type":"Warning","lastTimestamp":"2026-01-02T03:04:05Z","message":"no subnet","involvedObject":{"kind":"Service","name":"edge"}}`)
 	const wantText = "the load balancer of Service edge has no address: no subnet"
 	w.status(false, wantText)
 	w.edit(next, "1.5.0")

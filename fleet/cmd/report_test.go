@@ -6,10 +6,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -20,34 +18,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
-
-// serveLease puts an API server in front of the world's that also keeps the controller's Lease.
-func (w *world) serveLease() {
-	var mu sync.Mutex // guards lease
-	var lease []byte
-	api := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if !strings.Contains(r.URL.Path, "/leases") {
-			w.serve(out, r)
-			return
-		}
-
-		mu.Lock()
-		defer mu.Unlock()
-		if r.Method != http.MethodGet {
-			lease, _ = io.ReadAll(r.Body)
-		}
-		out.Header().Set("Content-Type", "application/json")
-		if lease == nil {
-			out.WriteHeader(http.StatusNotFound)
-		}
-		_, _ = out.Write(lease)
-	}))
-	w.t.Cleanup(api.Close)
-
-	config := regexp.MustCompile(`http://[^/]+`).ReplaceAllString(contentOf(w.t, w.kubeconfig), api.URL)
-	config = strings.Replace(config, "{", `{"current-context":"eu-1",`, 1)
-	w.kubeconfig = gittest.Write(w.t, w.t.TempDir(), "kubeconfig", config)
-}
 
 // startController runs the controller's command, and returns a function that stops it.
 func (w *world) startController() (stop func()) {
@@ -74,7 +44,7 @@ func (w *world) startController() (stop func()) {
 func TestStatusShowsWhyControllerIsStuck(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newControllerWorld(t)
-	w.serveLease()
+	w.allow("leases")
 	status := func(args ...string) string {
 		out, _ := run(t, append([]string{"status", w.desc, "--kubeconfig", w.kubeconfig}, args...)...)
 		return out
@@ -84,10 +54,10 @@ func TestStatusShowsWhyControllerIsStuck(t *testing.T) {
 		await.True(t, "the status has "+want, func() bool { return strings.Contains(status(), want) })
 	}
 
-	w.lists.Store("eu-1/pods", `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"controller-1"},
+	w.clusters["eu-1"].Put("barrage/pods/controller-1", `{"metadata":{"labels":{"app.kubernetes.io/name":"controller"}},
 		"status":{"containerStatuses":[{"lastState":{"terminated":{"message":"starting\nauthentication required\n"}}}]}}`)
 	awaitStatus("controller: no controller is leading: controller-1: authentication required")
-	w.lists.Delete("eu-1/pods")
+	w.clusters["eu-1"].Delete("barrage/pods/controller-1")
 
 	stop := w.startController()
 	awaitStatus("controller: nothing to roll out; it reaches Git and every cluster")
@@ -98,7 +68,7 @@ func TestStatusShowsWhyControllerIsStuck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.lists.Store("ap-1/deployments", forbidden)
+	w.clusters["ap-1"].Fail("deployments", http.StatusForbidden)
 	w.save(valid + "typo: 1\n")
 	w.push("a typo")
 	w.save(valid)
@@ -109,7 +79,7 @@ func TestStatusShowsWhyControllerIsStuck(t *testing.T) {
 	if err != nil || !strings.Contains(report.Unready(f), "cannot read ap-1") {
 		t.Errorf("got the report %+v and the error %v, want ap-1 to be missing", report, err)
 	}
-	w.lists.Delete("ap-1/deployments")
+	w.clusters["ap-1"].Fail("deployments", 0)
 
 	const hook = "#!/bin/sh\n[ $1 != refs/heads/rendered ] || { echo the committer is not verified; exit 1; }\n"
 	if err := os.Chmod(gittest.Write(t, w.remote, filepath.Join("hooks", "update"), hook), 0o700); err != nil {

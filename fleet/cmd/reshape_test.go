@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -149,7 +148,7 @@ func TestRunningFleetIsReshaped(t *testing.T) {
 	k.roll(shaped(first+larger, "voters: 1", "voters: 2"), "")
 	k.expect("[core-eu-1-0 core-us-1-0 core-us-1-1] []")
 	for node := range k.pods {
-		if size := k.claims[node].Status.Capacity.Storage().String(); size != "30Gi" {
+		if size := k.claim(node).Status.Capacity.Storage().String(); size != "30Gi" {
 			t.Errorf("%s has %s", node, size)
 		}
 	}
@@ -237,16 +236,9 @@ func TestMissingBranchHasRemedy(t *testing.T) {
 func TestPlanReadsRetainedClaimOfBackups(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
-	api := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		var items string
-		if strings.HasSuffix(r.URL.Path, "/persistentvolumeclaims") {
-			items = `{"metadata": {"name": "backups"}, "spec": {"resources": {"requests": {"storage": "9Gi"}}}}`
-		}
-		out.Header().Set("Content-Type", "application/json")
-		fmt.Fprintf(out, `{"apiVersion": "v1", "kind": "PersistentVolumeClaimList", "items": [%s]}`, items)
-	}))
-	defer api.Close()
-	kubeconfig := gittest.Write(t, t.TempDir(), "kubeconfig", fmt.Sprintf("clusters: [{name: eu, cluster: {server: %q}}]\ncontexts: [{name: eu-1, context: {cluster: eu}}]", api.URL))
+	api := fakekube.New(t, "eu-1")
+	api.Put("barrage/persistentvolumeclaims/backups", `{"spec": {"resources": {"requests": {"storage": "9Gi"}}}}`)
+	kubeconfig := fakekube.Serve(t, api).Kubeconfig
 	w.save(w.text() + "backup: {cluster: eu-1, storage: 5GiB}\n")
 	if out, err := w.run("plan", "--kubeconfig", kubeconfig); err == nil || !strings.Contains(err.Error(), "cannot shrink from 9Gi to 5Gi") {
 		t.Errorf("%v: %s", err, out)

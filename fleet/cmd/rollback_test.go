@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -66,7 +65,7 @@ func (w *world) voterSet() (set appsv1.StatefulSet) {
 
 // setVoters sets the pods of eu-1. Each has a letter in states: r is ready, d down, and s stopping.
 func (w *world) setVoters(states string, from ...appsv1.StatefulSet) {
-	var items []string
+	pods := fields{}
 	for i, set := range from {
 		pod := corev1.Pod{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: set.Spec.Template.Spec}
 		pod.Name = fmt.Sprint(set.Name, "-", i)
@@ -76,13 +75,13 @@ func (w *world) setVoters(states string, from ...appsv1.StatefulSet) {
 		case 'r':
 			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		}
-		item, err := json.Marshal(pod)
-		if err != nil {
-			w.t.Fatal(err)
-		}
-		items = append(items, string(item))
+		pods["barrage/pods/"+pod.Name] = pod
 	}
-	w.lists.Store("eu-1/pods", strings.Join(items, ","))
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hasVoters = true
+	w.clusters["eu-1"].Replace("barrage/pods/*", pods)
 }
 
 func TestRollbackReplacesLowerVoterFirst(t *testing.T) {
@@ -104,9 +103,9 @@ func TestRollbackReplacesLowerVoterFirst(t *testing.T) {
 	if pin := w.show("clusters/eu/eu-1/core/rollout.yaml"); !strings.Contains(pin, "under way") {
 		t.Errorf("the level may rise: %s", pin)
 	}
-	w.lists.Store("eu-1/core-eu-1-1", forbidden)
+	w.clusters["eu-1"].Fail("pods/core-eu-1-1", http.StatusForbidden)
 	step("kubectl --context eu-1 -n barrage delete pod core-eu-1-1")
-	w.lists.Delete("eu-1/core-eu-1-1")
+	w.clusters["eu-1"].Fail("pods/core-eu-1-1", 0)
 	step("replacing core-eu-1-1")
 	w.setVoters("rdr", old, paused, failed)
 	step("core-eu-1-1 is down")
@@ -156,9 +155,7 @@ func TestRollbackWithLostRegion(t *testing.T) {
 	w.push("1.5.0")
 	_, step := w.stepper()
 	step("moved to")
-	w.mu.Lock()
-	w.code["ap-1"] = http.StatusBadGateway
-	w.mu.Unlock()
+	w.clusters["ap-1"].Fail("*", http.StatusBadGateway)
 	step("rolling back")
 	if core := w.voterSet().Spec.Template.Spec.Containers[0].Image; w.runs("eu-1") != good || !strings.HasSuffix(core, bad) {
 		t.Errorf("want only the edges restored: they have %s, and core %s", w.runs("eu-1"), core)

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -10,15 +11,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func (w *world) allowListingClaims() {
-	for _, cluster := range []string{"eu-1", "us-1", "ap-1"} {
-		w.lists.Store(cluster+"/persistentvolumeclaims", "")
-	}
-}
-
 // pushLargerDisks pushes a fleet file that needs waves, and then a reshaping.
 func (w *world) pushLargerDisks() {
-	w.allowListingClaims()
+	w.allow("persistentvolumeclaims")
 	w.edit(next, "1.5.0")
 	w.save(strings.Replace(w.text(), "home: eu", "home: eu\n  storage: 30GiB", 1))
 	w.push("1.5.0 and larger disks")
@@ -50,7 +45,7 @@ func TestRefusedReshapingDoesNotFollowResumedWaves(t *testing.T) {
 	for w.runs("ap-1") != next { // the soak takes time
 		step("<nil>")
 	}
-	w.lists.Store("us-1/persistentvolumeclaims", forbidden)
+	w.clusters["us-1"].Fail("persistentvolumeclaims", http.StatusForbidden)
 	_, step = w.stepper()
 	step("the change is refused")
 	if got := w.subjects(); !strings.HasSuffix(got[len(got)-1], "is healthy") {
@@ -62,7 +57,7 @@ func TestRefusedReshapingDoesNotFollowResumedWaves(t *testing.T) {
 func TestWatcherContinuesAfterPlacementsByCommand(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
-	w.allowListingClaims()
+	w.allow("persistentvolumeclaims")
 	w.save(w.text() + "placements: [{name: near-us, home: us}]\n")
 	w.push("a placement")
 	watch, step := w.stepper()

@@ -3,8 +3,6 @@ package cmd
 import (
 	"bytes"
 	"context"
-	"maps"
-	"strings"
 	"sync"
 	"time"
 
@@ -65,23 +63,18 @@ func (s *site) stopController() {
 		s.controllerCancel()
 	}
 	s.controllerCancel = nil
-	s.change(func() {
-		maps.DeleteFunc(s.objects, func(key string, _ fields) bool { return strings.Contains(key, "/leases/") })
-	})
+	for _, c := range s.clusters {
+		c.Delete("*/leases/*")
+	}
 }
 
 // addLeader adds a controller's pod that holds the Lease, but runs no process. report is its JSON, or empty.
 func (s *site) addLeader(pod, report string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.addPod("eu-1", pod, "controller")
-	s.objects["eu-1/barrage/leases/controller"] = fields{
-		"apiVersion": "coordination.k8s.io/v1",
-		"kind":       "Lease",
-		"metadata":   fields{"annotations": fields{controller.ReportAnnotation: report}},
-		"spec":       fields{"holderIdentity": pod, "renewTime": time.Now().Add(time.Hour).Format(time.RFC3339)},
-	}
+	s.clusters["eu-1"].Put("barrage/pods/"+pod, newPod("controller", true))
+	s.clusters["eu-1"].Put("barrage/leases/controller", fields{
+		"metadata": fields{"annotations": fields{controller.ReportAnnotation: report}},
+		"spec":     fields{"holderIdentity": pod, "renewTime": time.Now().Add(time.Hour).Format(time.RFC3339)},
+	})
 }
 
 // A kubelet is the output of bootstrap. It starts the controller, with the present Secrets, when the command waits for that.

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,10 +18,9 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
-
-type fields = map[string]any
 
 // A site is a private Git server, a private registry, and empty clusters that store what they are sent.
 // Once a cluster has its root Kustomization, it applies its folder like Flux.
@@ -33,15 +30,15 @@ type site struct {
 	file, keys       string
 	kubeconfig       string
 	api, gitURL      string
+	clusters         map[string]*fakekube.Cluster
 	registry         string
 	controllerCancel func()
 	cores            *running // starts real core nodes; nil: there are none
 	interruptAt      string   // the user presses Ctrl-C when bootstrap prints this text
 
 	mu      sync.Mutex        // guards the fields below
-	objects map[string]fields // by CLUSTER/NAMESPACE/RESOURCE/NAME
 	applied map[string]string // the commit, by cluster
-	writes  []string          // the user's, as keys of objects
+	writes  []string          // the user's, as CLUSTER/NAMESPACE/RESOURCE/NAME
 	tokens  map[string]bool   // that Git and the registry accept; true: it may push
 	refuses func(write string) bool
 	down    string // the cluster that does not respond
@@ -54,29 +51,22 @@ var siteClusters = []string{"eu-1", "us-1", "ap-1", "sa-1"}
 // newSite returns a site, and the file of barrage fleet init with its addresses. edits are pairs of old and new text.
 func newSite(t *testing.T, edits ...string) *site {
 	t.Helper()
-	s := &site{t: t, objects: map[string]fields{}, applied: map[string]string{}, tokens: map[string]bool{"push-token": true, "pull-token": false}}
+	s := &site{t: t, applied: map[string]string{}, tokens: map[string]bool{"push-token": true, "pull-token": false}}
 	s.remote, s.work = gittest.New(t)
 	s.refuses = func(string) bool { return false }
 
 	gitServer := httptest.NewServer(http.HandlerFunc(s.serveGit))
 	registry := httptest.NewServer(http.HandlerFunc(s.serveRegistry))
-	api := httptest.NewTLSServer(http.HandlerFunc(s.serveAPI))
+	api := s.serveClusters()
 	t.Cleanup(gitServer.Close)
 	t.Cleanup(registry.Close)
-	t.Cleanup(api.Close)
 	t.Cleanup(s.stopController)
 	s.api = api.URL
+	s.kubeconfig = api.Kubeconfig
 	s.gitURL = gitServer.URL + "/fleet.git"
 	s.registry = registry.Listener.Addr().String()
 
-	ca := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw}))
-	clusters, contexts := "", ""
-	for _, name := range siteClusters {
-		clusters += fmt.Sprintf("- {name: %s, cluster: {server: '%s/%[1]s', certificate-authority-data: %[3]s}}\n", name, api.URL, ca)
-		contexts += fmt.Sprintf("- {name: %s, context: {cluster: %[1]s, user: ann}}\n", name)
-	}
 	dir := t.TempDir()
-	s.kubeconfig = gittest.Write(t, dir, "kubeconfig", "users: [{name: ann, user: {token: admin-token}}]\nclusters:\n"+clusters+"contexts:\n"+contexts)
 	s.keys = filepath.Join(dir, "keys")
 
 	edits = append(edits, "https://git.example.com/live/fleet.git", s.gitURL, "registry.example.com", s.registry,

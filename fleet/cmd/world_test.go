@@ -3,14 +3,13 @@ package cmd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/observe/observetest"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
 const (
@@ -28,8 +28,6 @@ const (
 
 const example = "../gitops/spec/testdata/fleet.yaml"
 
-const forbidden = "forbidden"
-
 // A world is a repository and the API servers of three clusters, which report what
 // Flux would have applied. The tests of fleet/test/lab use real ones.
 type world struct {
@@ -38,20 +36,21 @@ type world struct {
 	work       string // clone of remote
 	desc       string // path of the fleet file, in work
 	kubeconfig string
+	clusters   map[string]*fakekube.Cluster
 	branch     string // that the clusters follow; empty: main
 
 	digests sync.Map // by head and cluster
-	lists   sync.Map // fixed items as JSON, or forbidden, by CLUSTER/RESOURCE
 
 	mu              sync.Mutex        // guards the fields below
 	broken          map[string]string // digest → error message of the edge part
-	code            map[string]int    // HTTP status of all responses, by cluster
 	partSuspended   map[string]bool   // clusters whose edge part is suspended
 	sourceSuspended map[string]bool   // clusters whose source is suspended
 	level           int               // level that core nodes report; 0: none
 	existing        bool              // a team's Flux applies the fleet, from the namespace gitops
 	deleted         []string          // names of pods
 	readings        int
+	resources       []string // that may be requested
+	hasVoters       bool     // the test sets the pods of eu-1
 }
 
 // contentOf returns the content of a file.
@@ -70,22 +69,41 @@ func newWorld(t *testing.T, edits ...string) *world {
 	remote, work := gittest.New(t)
 	w := &world{
 		t: t, remote: remote, work: work, desc: filepath.Join(work, rollout.FleetFile),
-		broken: map[string]string{bad: "timeout waiting for Deployment/barrage/edge"}, code: map[string]int{}, partSuspended: map[string]bool{}, sourceSuspended: map[string]bool{},
+		broken: map[string]string{bad: "timeout waiting for Deployment/barrage/edge"}, partSuspended: map[string]bool{}, sourceSuspended: map[string]bool{},
+		resources: strings.Fields("apiservices deployments events gitrepositories kustomizations namespaces pods services statefulsets"),
 	}
 	w.save(strings.NewReplacer(append(edits, "soak: 10m", "soak: 50ms", "soak: 30m", "soak: 0s", ", canary: true", "")...).Replace(contentOf(t, example)))
 	must(t, "render", w.desc, "--out", w.work)
 	w.push("the fleet")
 
-	api := httptest.NewServer(http.HandlerFunc(w.serve))
-	t.Cleanup(api.Close)
-	var parts [2][]string
-	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
-		parts[0] = append(parts[0], fmt.Sprintf(`{"name":%q,"cluster":{"server":"%s/%s"}}`, c, api.URL, c))
-		parts[1] = append(parts[1], fmt.Sprintf(`{"name":%q,"context":{"cluster":%q}}`, c, c))
-	}
-	config := fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","clusters":[%s],"contexts":[%s]}`, strings.Join(parts[0], ","), strings.Join(parts[1], ","))
-	w.kubeconfig = gittest.Write(t, t.TempDir(), "kubeconfig", config)
+	w.clusters = newClusters(t, w.intercept, w.forward, "eu-1", "us-1", "ap-1")
+	w.kubeconfig = fakekube.Serve(t, w.clusters["eu-1"], w.clusters["us-1"], w.clusters["ap-1"]).Kubeconfig
 	return w
+}
+
+type fields = fakekube.Object
+
+// newClusters returns clusters by their names. They all have the same interceptor, and forward ports in the same way.
+func newClusters(
+	t *testing.T, intercept func(*fakekube.Cluster, *fakekube.Request) int, forward func(http.ResponseWriter, *http.Request, string), names ...string,
+) map[string]*fakekube.Cluster {
+	clusters := map[string]*fakekube.Cluster{}
+	for _, name := range names {
+		c := fakekube.New(t, name)
+		c.Intercept(func(r *fakekube.Request) int { return intercept(c, r) })
+		c.Forward = forward
+		clusters[name] = c
+	}
+	return clusters
+}
+
+// newPod returns a pod of an application.
+func newPod(app string, ready bool) fields {
+	condition := fields{"type": "Ready", "status": map[bool]string{true: "True", false: "False"}[ready]}
+	return fields{
+		"metadata": fields{"labels": fields{"app.kubernetes.io/name": app}},
+		"status":   fields{"podIP": "127.0.0.1", "conditions": []fields{condition}},
+	}
 }
 
 func (w *world) text() string { return contentOf(w.t, w.desc) }
@@ -153,100 +171,93 @@ func (w *world) run(command string, more ...string) (string, error) {
 	return run(w.t, append(args, more...)...)
 }
 
-func (w *world) serve(out http.ResponseWriter, r *http.Request) {
+// allow lets the commands request one more resource.
+func (w *world) allow(resource string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	cluster, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-	out.Header().Set("Content-Type", "application/json")
-	if code := w.code[cluster]; code != 0 {
-		out.WriteHeader(code)
-		fmt.Fprintf(out, `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"no","reason":"Unauthorized","code":%d}`, code)
-		return
+	w.resources = append(w.resources, resource)
+}
+
+// intercept brings a cluster up to date with the repository before each request.
+func (w *world) intercept(c *fakekube.Cluster, r *fakekube.Request) (status int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !slices.Contains(w.resources, r.Resource) {
+		w.t.Errorf("asked for %s", r.URL.Path)
 	}
-	if items, _ := w.lists.Load(cluster + "/" + filepath.Base(path)); items == forbidden {
-		out.WriteHeader(http.StatusForbidden)
-		return
-	} else if items != nil {
-		fmt.Fprintf(out, `{"apiVersion":"v1","kind":"ObjectList","items":[%s]}`, items)
-		return
+	if r.Verb == "delete" {
+		w.deleted = append(w.deleted, r.Name)
 	}
+	w.readings++
+
+	revision := cmp.Or(w.branch, "main") + "@sha1:" + w.head()
+	digest := w.runs(c.Name)
+	w.reportFlux(c, revision, w.broken[digest])
+
+	containers := []fields{{"image": "registry.example.com/barrage@" + digest}}
+	workload := fields{"spec": fields{"replicas": 2, "template": fields{"spec": fields{"containers": containers}}}, "status": fields{"readyReplicas": 2}}
+	c.Put("barrage/deployments/edge", workload)
+	c.Put("barrage/statefulsets/core-"+c.Name, workload)
+
+	if c.Name != "eu-1" || !w.hasVoters {
+		for _, app := range []string{"core", "edge"} {
+			metadata := fields{"uid": c.Name + app + digest, "labels": fields{"app.kubernetes.io/name": app}}
+			c.Put("barrage/pods/"+app+"-1", fields{"metadata": metadata, "status": fields{"podIP": "10.0.0.1"}})
+		}
+	}
+	return 0
+}
+
+// reportFlux sets the objects of a Flux that has applied a revision. edgeFailure is the error message of the edge part.
+func (w *world) reportFlux(c *fakekube.Cluster, revision, edgeFailure string) {
 	namespace, source := "flux-system", "flux-system"
 	if w.existing {
 		namespace, source = "gitops", "barrage"
 	}
-	revision, runs := cmp.Or(w.branch, "main")+"@sha1:"+w.head(), w.runs(cluster) //nolint:contextcheck // git is asked for all requests, not for one
-	w.readings++
-	type object = map[string]any
-	list := func(kind, version string, items ...object) object {
-		for _, i := range items {
-			i["apiVersion"], i["kind"] = version, kind
+	c.InstallFlux()
+	c.Put("/namespaces/"+namespace, "{}")
+
+	ready := fields{"type": "Ready", "status": "True", "reason": "ReconciliationSucceeded"}
+	c.Replace("*/gitrepositories/*", fields{namespace + "/gitrepositories/" + source: fields{
+		"spec":   fields{"suspend": w.sourceSuspended[c.Name]},
+		"status": fields{"artifact": fields{"revision": revision}, "conditions": []fields{ready}},
+	}})
+
+	kustomizations := fields{}
+	for _, part := range []string{"core", "edge"} {
+		condition := ready
+		if part == "edge" && edgeFailure != "" {
+			condition = fields{"type": "Ready", "status": "False", "reason": "HealthCheckFailed", "message": edgeFailure}
 		}
-		return object{"apiVersion": version, "kind": kind + "List", "items": items}
-	}
-	part := func(name string) object {
-		ready, reason, message := "True", "ReconciliationSucceeded", ""
-		if why := w.broken[runs]; why != "" && name == "barrage-edge" {
-			ready, reason, message = "False", "HealthCheckFailed", why
-		}
-		return object{
-			"metadata": object{"name": name, "namespace": namespace, "generation": 1},
-			"spec":     object{"sourceRef": object{"name": source}, "path": "./clusters/" + cluster[:2] + "/" + cluster + "/" + strings.TrimPrefix(name, "barrage-"), "suspend": w.partSuspended[cluster] && name == "barrage-edge"},
-			"status":   object{"lastAppliedRevision": revision, "lastAttemptedRevision": revision, "observedGeneration": 1, "conditions": []object{{"type": "Ready", "status": ready, "reason": reason, "message": message}}},
+		folder := "./clusters/" + c.Name[:2] + "/" + c.Name + "/" + part
+		kustomizations[namespace+"/kustomizations/barrage-"+part] = fields{
+			"metadata": fields{"generation": 1},
+			"spec":     fields{"sourceRef": fields{"name": source}, "path": folder, "suspend": part == "edge" && w.partSuspended[c.Name]},
+			"status":   fields{"lastAppliedRevision": revision, "lastAttemptedRevision": revision, "observedGeneration": 1, "conditions": []fields{condition}},
 		}
 	}
-	workload := func(name string) object {
-		return object{"metadata": object{"name": name}, "spec": object{"replicas": 2, "template": object{"spec": object{"containers": []object{{"image": "registry.example.com/barrage@" + runs}}}}}, "status": object{"readyReplicas": 2}}
-	}
-	forward := func(page string) {
-		w.mu.Unlock() // other requests are served meanwhile
-		defer w.mu.Lock()
-		observetest.Forward(out, r, func(out io.Writer) { _, _ = io.WriteString(out, page) })
-	}
-	var response any
-	switch {
-	case r.Method == http.MethodDelete:
-		w.deleted = append(w.deleted, filepath.Base(path))
-	case strings.HasSuffix(path, namespace+"/gitrepositories/"+source):
-		response = object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": object{"name": "flux-system"}, "spec": object{"suspend": w.sourceSuspended[cluster]}, "status": object{"artifact": object{"revision": revision}, "conditions": []object{{"type": "Ready", "status": "True"}}}}
-	case strings.HasSuffix(path, namespace+"/kustomizations"), strings.HasSuffix(path, "v1/kustomizations"):
-		items := []object{part("barrage-core"), part("barrage-edge")}
-		if w.existing {
-			for _, name := range []string{"flux-system", "barrage-dashboards"} {
-				items = append(items, object{"metadata": object{"name": name}, "spec": object{"path": "./team/" + name, "suspend": true, "sourceRef": object{"name": "flux-system"}}})
-			}
+	if w.existing {
+		for _, name := range []string{"flux-system", "barrage-dashboards"} {
+			kustomizations[namespace+"/kustomizations/"+name] = fields{"spec": fields{"path": "./team/" + name, "suspend": true, "sourceRef": fields{"name": "flux-system"}}}
 		}
-		response = list("Kustomization", "kustomize.toolkit.fluxcd.io/v1", items...)
-	case strings.Contains(path, "fluxcd.io"):
-		out.WriteHeader(http.StatusNotFound)
-		return
-	case strings.HasSuffix(path, "deployments"):
-		response = list("Deployment", "apps/v1", workload("edge"))
-	case strings.HasSuffix(path, "statefulsets"):
-		response = list("StatefulSet", "apps/v1", workload("core-"+cluster))
-	case strings.HasSuffix(path, "namespaces/"+namespace):
-		response = object{"apiVersion": "v1", "kind": "Namespace", "metadata": object{"name": "flux-system", "uid": cluster}}
-	case strings.HasSuffix(path, "services"): // and apiservices
-		response = list("Service", "v1")
-	case strings.HasSuffix(path, "events"):
-		response = list("Event", "v1")
-	case strings.HasSuffix(path, "namespaces/barrage/pods"):
-		app := strings.TrimPrefix(r.URL.Query().Get("labelSelector"), "app.kubernetes.io/name=")
-		response = list("Pod", "v1", object{"metadata": object{"name": app + "-1", "uid": cluster + runs}, "status": object{"podIP": "10.0.0.1"}})
-	case strings.HasSuffix(path, "pods/core-1/portforward"):
-		page := "# TYPE barrage_core_edges gauge\nbarrage_core_edges 1\n"
-		if w.level > 0 {
-			page += fmt.Sprintf("# TYPE barrage_core_level gauge\nbarrage_core_level %d\n# TYPE barrage_core_level_understood gauge\nbarrage_core_level_understood 2\n", w.level)
-		}
-		forward(page)
-		return
-	case strings.HasSuffix(path, "pods/edge-1/portforward"):
-		page := fmt.Sprintf("# TYPE barrage_edge_published_total counter\nbarrage_edge_published_total %d\n# TYPE barrage_edge_refused_total counter\nbarrage_edge_refused_total{reason=\"timeout\"} 0\n", 1000*w.readings)
-		forward(page)
-		return
-	default:
-		w.t.Errorf("asked for %s", r.URL.Path)
 	}
-	_ = json.NewEncoder(out).Encode(response)
+	c.Replace("*/kustomizations/*", kustomizations)
+}
+
+// forward serves the metrics of a pod.
+func (w *world) forward(out http.ResponseWriter, r *http.Request, pod string) {
+	w.mu.Lock()
+	page := "# TYPE barrage_core_edges gauge\nbarrage_core_edges 1\n"
+	if w.level > 0 {
+		page += fmt.Sprintf("# TYPE barrage_core_level gauge\nbarrage_core_level %d\n# TYPE barrage_core_level_understood gauge\nbarrage_core_level_understood 2\n", w.level)
+	}
+	if pod == "edge-1" {
+		page = fmt.Sprintf("# TYPE barrage_edge_published_total counter\nbarrage_edge_published_total %d\n", 1000*w.readings) +
+			"# TYPE barrage_edge_refused_total counter\nbarrage_edge_refused_total{reason=\"timeout\"} 0\n"
+	}
+	w.mu.Unlock()
+
+	observetest.Forward(out, r, func(out io.Writer) { _, _ = io.WriteString(out, page) })
 }
 
 // wantEqual checks one value. what names it in the failure.

@@ -31,7 +31,7 @@ func TestAuthoriserDecisions(t *testing.T) {
 	c := newCluster(t, proxies, users)
 	c.may = onlyScaler
 	c.tokens = map[string]user{"good": {Username: scale}, "other": {Username: "bob"}}
-	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
+	s := serve(t, Config{Kubeconfig: c.Kubeconfig}, steady)
 	proxy := proxies.IssueUser("front-proxy")
 	named := []string{"X-Remote-User", scale}
 	master := []string{"X-Remote-User", "system:kube-aggregator", "X-Remote-Group", "system:masters"}
@@ -79,7 +79,7 @@ func TestAuthoriserDecisions(t *testing.T) {
 func TestAuthoriserReviewsUserAccess(t *testing.T) {
 	proxies := certs.SelfSigned(t)
 	c := newCluster(t, proxies, proxies)
-	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
+	s := serve(t, Config{Kubeconfig: c.Kubeconfig}, steady)
 	messages := []string{
 		"X-Remote-User", "ann", "X-Remote-Uid", "7", "X-Remote-Group", "one", "X-Remote-Group", "two", "X-Remote-Extra-Example.org%2fScope", "all",
 	}
@@ -122,12 +122,12 @@ func TestAuthoriserFailsClosed(t *testing.T) {
 	proxies, users := certs.SelfSigned(t), certs.SelfSigned(t)
 	c := newCluster(t, proxies, users)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
-	kubeconfig := c.kubeconfig()
+	kubeconfig := c.Kubeconfig
 	s := serve(t, Config{Kubeconfig: kubeconfig}, steady)
 	if code, body := s.request(nil, "GET", "/version"); code != 200 {
 		t.Fatalf("%d %s", code, body)
 	}
-	c.stop()
+	c.Close()
 	for name, test := range map[string]struct {
 		cert    *certs.Certificate
 		headers []string
@@ -158,7 +158,7 @@ func TestBrokenConnectionIsNoRefusal(t *testing.T) {
 	a := certs.SelfSigned(t)
 	c := newCluster(t, a, a)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
-	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
+	s := serve(t, Config{Kubeconfig: c.Kubeconfig}, steady)
 	for path, want := range map[string]int{load: 200, groupPath: 503} {
 		c.mu.Lock()
 		c.broken = 1
@@ -205,7 +205,7 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 	old, users, next := certs.SelfSigned(t), certs.SelfSigned(t), certs.SelfSigned(t)
 	c := newCluster(t, old, users)
 	c.may = onlyScaler
-	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
+	s := serve(t, Config{Kubeconfig: c.Kubeconfig}, steady)
 	request := func(a *certs.Certificate, header string) int {
 		code, _ := s.request(a.IssueUser("front-proxy"), "GET", load, header, scale)
 		return code
@@ -236,7 +236,7 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 	if code := request(next, header); code != 401 {
 		t.Errorf("by the old header: %d", code)
 	}
-	c.trust(nil)
+	c.api.Delete(trustKey)
 	until("without the map nobody is believed", next, "X-Name", 401)
 }
 

@@ -3,15 +3,10 @@ package adapter
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
-	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,148 +14,71 @@ import (
 	authentication "k8s.io/api/authentication/v1"
 	authorisation "k8s.io/api/authorization/v1"
 	core "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/barrage-im/barrage/protocol/testkit/certs"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
-// A cluster is the part of a Kubernetes API that the adapter uses: tokens,
-// permissions, and the ConfigMap with the trusted CAs.
+const trustKey = "kube-system/configmaps/extension-apiserver-authentication"
+
+// A cluster has what the adapter uses of Kubernetes: tokens, permissions, and the ConfigMap with the trusted CAs.
 type cluster struct {
-	t    *testing.T
-	http *httptest.Server
-	stop func()        // ends all watches and closes the server
-	down chan struct{} // closed by stop
+	*fakekube.Server
+	api     *fakekube.Cluster
+	trusted map[string]string // the first content of the ConfigMap
 
 	tokens map[string]user
 	may    func(authorisation.SubjectAccessReviewSpec) bool
 
 	mu        sync.Mutex // guards the fields below
-	trusted   map[string]string
-	gone      bool // the ConfigMap has been deleted
-	version   int
-	changed   chan struct{} // closed by the next change
-	tokened   int           // number of token reviews
-	broken    int           // number of permission reviews after which the connection breaks
+	tokened   int        // number of token reviews
+	broken    int        // number of permission reviews after which the connection breaks
 	requested []authorisation.SubjectAccessReviewSpec
 }
 
 // newCluster trusts proxies of one CA, with the name "front-proxy", and users
 // of another one.
 func newCluster(t *testing.T, proxies, users *certs.Certificate) *cluster {
-	c := &cluster{t: t, trusted: map[string]string{
+	c := &cluster{trusted: map[string]string{
 		"client-ca-file": users.PEM(), "requestheader-client-ca-file": proxies.PEM(), "requestheader-allowed-names": `["front-proxy"]`,
 		"requestheader-username-headers": `["X-Remote-User"]`, "requestheader-uid-headers": `["X-Remote-Uid"]`,
 		"requestheader-group-headers": `["X-Remote-Group"]`, "requestheader-extra-headers-prefix": `["X-Remote-Extra-"]`,
-	}, changed: make(chan struct{}), down: make(chan struct{})}
-	mux := http.NewServeMux()
-	mux.HandleFunc("POST /apis/authentication.k8s.io/v1/tokenreviews", func(w http.ResponseWriter, r *http.Request) {
-		var q authentication.TokenReview
-		c.read(r, &q)
-		c.mu.Lock()
-		c.tokened++
-		c.mu.Unlock()
-		q.Status.User, q.Status.Authenticated = c.tokens[q.Spec.Token], c.tokens[q.Spec.Token].Username != ""
-		c.write(w, q)
-	})
-	mux.HandleFunc("POST /apis/authorization.k8s.io/v1/subjectaccessreviews", func(w http.ResponseWriter, r *http.Request) {
-		var q authorisation.SubjectAccessReview
-		c.read(r, &q)
-		c.mu.Lock()
-		c.requested = append(c.requested, q.Spec)
-		c.broken--
-		breaks := c.broken >= 0
-		c.mu.Unlock()
-		if breaks {
-			panic(http.ErrAbortHandler)
-		}
-		q.Status.Allowed = c.may != nil && c.may(q.Spec)
-		c.write(w, q)
-	})
-	mux.HandleFunc("GET /api/v1/namespaces/kube-system/configmaps", func(w http.ResponseWriter, r *http.Request) {
-		if s := r.URL.Query().Get("fieldSelector"); s != "metadata.name=extension-apiserver-authentication" {
-			http.Error(w, "the Role allows one map only, not "+s, http.StatusForbidden)
-			return
-		}
-		if r.URL.Query().Get("watch") == "" {
-			list := core.ConfigMapList{TypeMeta: metav1.TypeMeta{Kind: "ConfigMapList", APIVersion: "v1"}}
-			m, version, gone, _ := c.current()
-			if !gone {
-				list.Items = append(list.Items, m)
-			}
-			list.ResourceVersion = strconv.Itoa(version)
-			c.write(w, list)
-			return
-		}
-		c.watch(w, r)
-	})
-	c.http = httptest.NewServer(mux)
-	c.stop = sync.OnceFunc(func() { close(c.down); c.http.Close() })
-	t.Cleanup(c.stop)
+	}}
+	c.api, c.Server = fakekube.Start(t)
+	c.api.Intercept(c.review)
+	c.trust(c.trusted)
 	return c
 }
 
-func (c *cluster) current() (m core.ConfigMap, version int, gone bool, changed chan struct{}) {
+// review answers reviews, and forbids all that the adapter's roles do not allow.
+func (c *cluster) review(r *fakekube.Request) (status int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return core.ConfigMap{
-		TypeMeta: metav1.TypeMeta{Kind: "ConfigMap", APIVersion: "v1"}, Data: c.trusted,
-		ObjectMeta: metav1.ObjectMeta{Name: "extension-apiserver-authentication", Namespace: "kube-system", ResourceVersion: strconv.Itoa(c.version)},
-	}, c.version, c.gone, c.changed
-}
 
-func (c *cluster) watch(w http.ResponseWriter, r *http.Request) {
-	seen, err := strconv.Atoi(r.URL.Query().Get("resourceVersion"))
-	if err != nil {
-		c.t.Errorf("a watch has no start version: %v", err)
-	}
-	w.Header().Set("Content-Type", "application/json")
-	for {
-		m, version, gone, changed := c.current()
-		if version > seen {
-			seen = version
-			kind := "MODIFIED"
-			if gone {
-				kind = "DELETED" // a deletion event contains the last content
-			}
-			c.write(w, map[string]any{"type": kind, "object": m})
+	switch r.Resource {
+	case "tokenreviews":
+		c.tokened++
+		u := c.tokens[fakekube.Decode[authentication.TokenReview](c.api, r).Spec.Token]
+		r.Object["status"] = authentication.TokenReviewStatus{User: u, Authenticated: u.Username != ""}
+	case "subjectaccessreviews":
+		spec := fakekube.Decode[authorisation.SubjectAccessReview](c.api, r).Spec
+		c.requested = append(c.requested, spec)
+		c.broken--
+		if c.broken >= 0 {
+			panic(http.ErrAbortHandler)
 		}
-		w.(http.Flusher).Flush()
-		select {
-		case <-changed:
-		case <-c.down:
-			return
-		case <-r.Context().Done():
-			return
+		r.Object["status"] = authorisation.SubjectAccessReviewStatus{Allowed: c.may != nil && c.may(spec)}
+	default:
+		selected := strings.TrimPrefix(r.URL.Query().Get("fieldSelector"), "metadata.name=")
+		if r.Method != http.MethodGet || r.Key()+selected != trustKey {
+			return http.StatusForbidden
 		}
 	}
+	return 0
 }
 
-// trust changes the ConfigMap; nil deletes it.
-func (c *cluster) trust(data map[string]string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.gone = data == nil
-	if !c.gone {
-		c.trusted = data
-	}
-	c.version++
-	close(c.changed)
-	c.changed = make(chan struct{})
-}
-
-func (c *cluster) read(r *http.Request, into any) {
-	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
-		c.t.Errorf("an invalid review: %v", err)
-	}
-}
-
-func (c *cluster) write(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	if err := json.NewEncoder(w).Encode(v); err != nil && c.t.Context().Err() == nil {
-		c.t.Logf("an answer was not read: %v", err)
-	}
-}
+// trust changes the ConfigMap.
+func (c *cluster) trust(data map[string]string) { c.api.Put(trustKey, core.ConfigMap{Data: data}) }
 
 // questions returns the permission reviews since the last call, and the number of
 // token reviews.
@@ -170,16 +88,6 @@ func (c *cluster) questions() ([]authorisation.SubjectAccessReviewSpec, int) {
 	requested, tokened := c.requested, c.tokened
 	c.requested, c.tokened = nil, 0
 	return requested, tokened
-}
-
-// kubeconfig returns a file for connecting to the cluster.
-func (c *cluster) kubeconfig() string {
-	path := filepath.Join(c.t.TempDir(), "kubeconfig")
-	text := fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: a, contexts: [{name: a, context: {cluster: a}}], clusters: [{name: a, cluster: {server: %q}}]}`, c.http.URL)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-	return path
 }
 
 // A served is a server that runs until the test ends or stop is called.

@@ -2,17 +2,11 @@ package lease
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,99 +21,44 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/kubeconf"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
 var until = await.True
 
-// A store is the only Lease of a Kubernetes API. As there, a write is refused if the
-// Lease has changed since it was read.
+const leaseKey = "live/leases/predictor"
+
+// A store is a Kubernetes API in which only the Lease may be used.
 type store struct {
-	t *testing.T
-
-	mu      sync.Mutex // guards the fields below
-	lease   *coordination.Lease
-	version int
+	t   *testing.T
+	api *fakekube.Cluster
 }
 
-func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	const all = "/apis/coordination.k8s.io/v1/namespaces/live/leases"
-	refuse := func(code int, reason metav1.StatusReason) {
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(code)
-		_ = json.NewEncoder(w).Encode(metav1.Status{TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Failure", Code: int32(code), Reason: reason})
-	}
-	request := r.Method + " " + r.URL.Path
-	if request == "GET "+all+"/predictor" {
-		if s.lease == nil {
-			refuse(http.StatusNotFound, metav1.StatusReasonNotFound)
-			return
+func newStore(t *testing.T) *store {
+	s := &store{t: t, api: fakekube.New(t, "test")}
+	s.api.Intercept(func(r *fakekube.Request) int {
+		if r.Key() != leaseKey || !slices.Contains([]string{"get", "create", "update"}, r.Verb) {
+			t.Errorf("unexpected request: %s %s", r.Verb, r.Key())
 		}
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(s.lease)
-		return
-	}
-	var written coordination.Lease
-	if err := json.NewDecoder(r.Body).Decode(&written); err != nil || written.Name != "predictor" {
-		s.t.Errorf("%s: %q, %v", request, written.Name, err)
-	}
-	switch {
-	case request == "POST "+all && s.lease != nil:
-		refuse(http.StatusConflict, metav1.StatusReasonAlreadyExists)
-		return
-	case request == "PUT "+all+"/predictor" && (s.lease == nil || written.ResourceVersion != s.lease.ResourceVersion):
-		refuse(http.StatusConflict, metav1.StatusReasonConflict)
-		return
-	case request != "POST "+all && request != "PUT "+all+"/predictor":
-		s.t.Errorf("%s is asked for", request)
-	}
-	s.put(&written)
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(s.lease)
-}
-
-func (s *store) put(l *coordination.Lease) {
-	s.version++
-	l.TypeMeta = metav1.TypeMeta{Kind: "Lease", APIVersion: "coordination.k8s.io/v1"}
-	l.ResourceVersion = strconv.Itoa(s.version)
-	s.lease = l
+		return 0
+	})
+	return s
 }
 
 // change is a write by another process.
-func (s *store) change(how func(*coordination.Lease)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.lease.DeepCopy()
-	how(l)
-	s.put(l)
-}
+func (s *store) change(how func(*coordination.Lease)) { fakekube.Update(s.api, leaseKey, how) }
 
-// current returns the Lease. A later write does not change the result.
 func (s *store) current() *coordination.Lease {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.lease
+	return fakekube.Get[*coordination.Lease](s.api, leaseKey)
 }
 
 func (s *store) holder() string { return value(s.current().Spec.HolderIdentity) }
-
-// kubeconfig returns a file for connecting to an API server.
-func kubeconfig(t *testing.T, url string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "kubeconfig")
-	text := fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: a, contexts: [{name: a, context: {cluster: a}}], clusters: [{name: a, cluster: {server: %q}}]}`, url)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // A candidate reaches the store without a network, so that it can run in a synctest
 // bubble. On a busy machine with a real clock, a leader may miss its renewals.
 type candidate struct {
 	*Elector
-	store       *store
+	transport   http.RoundTripper
 	partitioned atomic.Bool // its requests fail
 	load        atomic.Int64
 	stop        func()
@@ -129,18 +68,17 @@ func (c *candidate) RoundTrip(r *http.Request) (*http.Response, error) {
 	if c.partitioned.Load() {
 		return nil, errors.New("no route to host")
 	}
-	w := httptest.NewRecorder()
-	c.store.ServeHTTP(w, r)
-	return w.Result(), nil
+	return c.transport.RoundTrip(r)
 }
 
 func (s *store) candidate(name string) *candidate {
 	s.t.Helper()
-	e, err := Open(Config{Name: "predictor", Namespace: "live", Identity: name, Kubeconfig: kubeconfig(s.t, "http://api.invalid"), Duration: time.Second}, slog.New(slog.DiscardHandler))
+	kubeconfig, transport := s.api.InProcess()
+	e, err := Open(Config{Name: "predictor", Namespace: "live", Identity: name, Kubeconfig: kubeconfig, Duration: time.Second}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	c := &candidate{Elector: e, store: s}
+	c := &candidate{Elector: e, transport: transport}
 	e.Share(func() float64 { return float64(c.load.Load()) })
 	e.api.(*rest.RESTClient).Client = &http.Client{Transport: c}
 	ctx, cancel := context.WithCancel(s.t.Context())
@@ -158,7 +96,7 @@ func (s *store) candidate(name string) *candidate {
 
 func TestLeaderFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &store{t: t}
+		s := newStore(t)
 		a := s.candidate("a")
 		until(t, "the first leads", a.Leads)
 		b := s.candidate("b")
@@ -186,7 +124,7 @@ func TestLeaderFailover(t *testing.T) {
 // A leader that cannot reach the API stops leading before another one starts.
 func TestLeaderIsUnique(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &store{t: t}
+		s := newStore(t)
 		a := s.candidate("a")
 		until(t, "the first leads", a.Leads)
 		b := s.candidate("b")
@@ -207,7 +145,7 @@ func TestLeaderIsUnique(t *testing.T) {
 // Annotating a Lease does not end the leadership. Taking it over does.
 func TestWritesOfOthersAreUnderstood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &store{t: t}
+		s := newStore(t)
 		a := s.candidate("a")
 		until(t, "it leads", a.Leads)
 		for range 20 {
@@ -233,21 +171,14 @@ func TestWritesOfOthersAreUnderstood(t *testing.T) {
 
 func TestPodsBesideTheLease(t *testing.T) {
 	var request []string
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
-		if err != nil {
-			t.Error(err)
-		}
-		request = append(request, r.Method+" "+r.URL.String()+" "+r.Header.Get("Content-Type")+" "+string(body))
-		w.Header().Set("Content-Type", "application/json")
-		if r.Method == http.MethodGet {
-			_, _ = io.WriteString(w, `{"kind":"PodList","apiVersion":"v1","items":[{"metadata":{"name":"edge"},"status":{"podIP":"10.0.0.1"}}]}`)
-			return
-		}
-		_, _ = io.WriteString(w, `{"kind":"Pod","apiVersion":"v1","metadata":{"name":"edge"}}`)
-	}))
-	defer api.Close()
-	pods, err := Config{Namespace: "live", Kubeconfig: kubeconfig(t, api.URL), Duration: time.Minute}.Pods()
+	api, server := fakekube.Start(t)
+	api.Put("live/pods/edge", `{"metadata":{"labels":{"app":"edge"}},"status":{"podIP":"10.0.0.1"}}`)
+	api.Intercept(func(r *fakekube.Request) int {
+		request = append(request, fmt.Sprintf("%s %s %s %v", r.Method, r.URL, r.Header.Get("Content-Type"), r.Object))
+		return 0
+	})
+
+	pods, err := Config{Namespace: "live", Kubeconfig: server.Kubeconfig, Duration: time.Minute}.Pods()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,8 +190,8 @@ func TestPodsBesideTheLease(t *testing.T) {
 		t.Errorf("%+v, %v", pod, err)
 	}
 	want := []string{
-		"GET /api/v1/namespaces/live/pods?labelSelector=app%3Dedge&resourceVersion=0&timeout=20s  ",
-		`PATCH /api/v1/namespaces/live/pods/edge?timeout=20s application/merge-patch+json {"a":1}`,
+		"GET /api/v1/namespaces/live/pods?labelSelector=app%3Dedge&resourceVersion=0&timeout=20s  map[]",
+		`PATCH /api/v1/namespaces/live/pods/edge?timeout=20s application/merge-patch+json map[a:1]`,
 	}
 	if !slices.Equal(request, want) {
 		t.Errorf("%q is asked, want %q", request, want)

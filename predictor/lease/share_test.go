@@ -10,7 +10,7 @@ import (
 
 func TestFollowerPublishesLoadBeforeItSettles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &store{t: t}
+		s := newStore(t)
 		a := s.candidate("a")
 		until(t, "the first leads", a.Leads)
 		time.Sleep(50 * time.Millisecond)

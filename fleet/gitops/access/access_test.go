@@ -2,48 +2,28 @@ package access
 
 import (
 	"context"
-	"encoding/json"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
-	"path"
 	"strings"
-	"sync"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
+
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
 // cluster starts an API server that issues token, and answers 404 for the resource missing.
 func cluster(t *testing.T, token, missing string) *rest.Config {
 	t.Helper()
-	var secrets sync.Map
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		if r.Method == http.MethodPatch {
-			var s corev1.Secret
-			if err := json.NewDecoder(r.Body).Decode(&s); err != nil {
-				t.Error(err)
-			}
-			if s.Type == corev1.SecretTypeServiceAccountToken {
-				s.Data = map[string][]byte{"token": []byte(token)}
-			}
-			secrets.Store(s.Name, s)
-		}
-		response, found := secrets.Load(path.Base(r.URL.Path))
-		if !strings.Contains(r.URL.Path, "/secrets/") {
-			response, found = map[string]string{"apiVersion": "v1", "kind": "Object"}, missing == "" || !strings.Contains(r.URL.Path, missing)
-		}
-		if !found {
-			w.WriteHeader(http.StatusNotFound)
-			return
-		}
-		_ = json.NewEncoder(w).Encode(response)
-	}))
-	t.Cleanup(server.Close)
-	return &rest.Config{Host: server.URL, BearerToken: "admin"}
+	api, _ := fakekube.Start(t)
+	api.Token = token
+	api.Put("barrage/serviceaccounts/"+render.ControllerAccount, "{}")
+	if missing != "" {
+		api.Fail(missing, http.StatusNotFound)
+	}
+	return &rest.Config{Host: api.URL, BearerToken: "admin"}
 }
 
 func TestFailedClusterKeepsItsEarlierToken(t *testing.T) {
@@ -89,7 +69,7 @@ func TestLocalRoutesAreRecognised(t *testing.T) {
 func TestProxyIsKept(t *testing.T) {
 	const proxy = "http://proxy.example.com:3128"
 	admin := cluster(t, "us-token", "")
-	address := strings.TrimPrefix(admin.Host, "http://")
+	address, _, _ := strings.Cut(strings.TrimPrefix(admin.Host, "http://"), "/")
 	admin.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(proxy) }
 	admin.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) { // the server is its own proxy
 		return new(net.Dialer).DialContext(ctx, network, address)

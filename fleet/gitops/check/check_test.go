@@ -1,17 +1,15 @@
 package check
 
 import (
-	"cmp"
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -20,78 +18,91 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/observe"
 	"github.com/barrage-im/barrage/fleet/gitops/render"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// responses are an API server: JSON or an HTTP status, by path and selected name. The entry
-// "deny" is a text in the access reviews that are denied.
-type responses map[string]string
+// A setup prepares a cluster.
+type setup func(*fakekube.Cluster)
 
-func (a responses) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "application/json")
-	body := cmp.Or(a[r.URL.Path+strings.TrimPrefix(r.URL.Query().Get("fieldSelector"), "metadata.name")], a[r.URL.Path], a["*"], "404")
-	switch {
-	case strings.HasSuffix(r.URL.Path, "accessreviews") && a["*"] == "":
-		question, _ := io.ReadAll(r.Body)
-		body = fmt.Sprintf(`{"status":{"allowed":%t}}`, a["deny"] == "" || !strings.Contains(string(question), a["deny"]))
-	case r.Method != http.MethodGet, strings.Contains(r.URL.Path, "/secrets/") && !strings.Contains(r.Header.Get("Accept"), "Metadata"):
-		body = "403"
+func (s setup) with(more setup) setup {
+	return func(api *fakekube.Cluster) {
+		s(api)
+		more(api)
 	}
-	if code, err := strconv.Atoi(body); err == nil {
-		w.WriteHeader(code)
-		body = fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","message":%q,"code":%d}`, http.StatusText(code), code)
-	}
-	fmt.Fprint(w, body)
 }
 
-func (a responses) with(more responses) responses {
-	a = maps.Clone(a)
-	maps.Copy(a, more)
-	return a
+func put(key, object string) setup { return func(api *fakekube.Cluster) { api.Put(key, object) } }
+
+func fail(target string, status int) setup {
+	return func(api *fakekube.Cluster) { api.Fail(target, status) }
 }
 
-func items(list ...string) string {
-	return `{"apiVersion":"v1","kind":"ObjectList","items":[` + strings.Join(list, ",") + `]}`
+func kubernetes(version string) setup { return func(api *fakekube.Cluster) { api.Version = version } }
+
+// deny denies the access reviews whose JSON has a text.
+func deny(text string) setup {
+	return func(api *fakekube.Cluster) {
+		api.Intercept(func(r *fakekube.Request) int {
+			if bytes.Contains(fakekube.Decode[json.RawMessage](api, r), []byte(text)) {
+				r.Object["status"] = fakekube.Object{"allowed": false}
+			}
+			return 0
+		})
+	}
 }
 
 const (
-	classes     = "/apis/storage.k8s.io/v1/storageclasses"
-	apiServices = "/apis/apiregistration.k8s.io/v1/apiservices"
-	deployment  = "/apis/apps/v1/deployments="
-	services    = "/api/v1/namespaces/barrage/services"
-	issuer      = "/apis/cert-manager.io/v1/clusterissuers/public"
+	metricsServer = "/apis/metrics.k8s.io/v1beta1"
+	issuer        = "/clusterissuers/public"
 )
 
-// fresh is a suitable cluster without Flux.
-var fresh = responses{
-	"/version": `{"gitVersion":"v1.34.1-eks-5"}`, "/api/v1/namespaces/kube-system": `{"metadata":{"uid":"1"}}`,
-	classes:                        items(`{"metadata":{"name":"ssd","annotations":{"storageclass.kubernetes.io/is-default-class":"true"}}}`),
-	"/apis/metrics.k8s.io/v1beta1": "{}", apiServices: items(), services: items(), "/api/v1/namespaces/barrage/events": items(),
+// fresh makes a suitable cluster without Flux. Its user has all rights, but a check must neither write, nor read the data of a Secret.
+func fresh(api *fakekube.Cluster) {
+	api.Version = "v1.34.1-eks-5"
+	api.Install("metrics.k8s.io/v1beta1", "PodMetrics")
+	api.Put("/storageclasses/ssd", `{"metadata":{"annotations":{"storageclass.kubernetes.io/is-default-class":"true"}}}`)
+
+	api.Intercept(func(r *fakekube.Request) int {
+		switch {
+		case strings.HasSuffix(r.Resource, "accessreviews"):
+			r.Object["status"] = fakekube.Object{"allowed": true}
+		case r.Method != http.MethodGet, r.Resource == "secrets" && !strings.Contains(r.Header.Get("Accept"), "Metadata"):
+			return http.StatusForbidden
+		}
+		return 0
+	})
 }
 
-func controller(name, tag, arg string) responses {
-	return responses{deployment + name: items(fmt.Sprintf(`{"metadata":{"namespace":"flux-system"},"status":{"readyReplicas":1},
-		"spec":{"template":{"spec":{"containers":[{"image":"r:5000/%s:%s","args":[%q]}]}}}}`, name, tag, arg))}
+func controller(name, tag, arg string) setup {
+	return put("flux-system/deployments/"+name, fmt.Sprintf(`{"status":{"readyReplicas":1},
+		"spec":{"template":{"spec":{"containers":[{"image":"r:5000/%s:%s","args":[%q]}]}}}}`, name, tag, arg))
 }
 
 // applying is a Flux that applies a folder.
-func applying(folder string) responses {
-	list := items(`{"metadata":{"name":"flux-system"},"spec":{"path":"` + folder + `"}}`)
-	return responses{
-		"/api/v1/namespaces/flux-system": "{}", "/apis/kustomize.toolkit.fluxcd.io/v1/kustomizations": list,
-		"/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations": list,
-	}.with(controller(applier, "v1.5.1", "")).with(controller("source-controller", "v1.5.0", ""))
+func applying(folder string) setup {
+	return setup(func(api *fakekube.Cluster) {
+		api.InstallFlux()
+		api.Put("/namespaces/flux-system", "{}")
+		api.Put("flux-system/kustomizations/flux-system", `{"spec":{"path":"`+folder+`"}}`)
+	}).with(controller(applier, "v1.5.1", "")).with(controller("source-controller", "v1.5.0", ""))
 }
 
-func balancer(name, ingress string) responses {
-	return responses{services: items(`{"metadata":{"name":"` + name + `","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-edge"}},
-		"spec":{"type":"LoadBalancer"},"status":{"loadBalancer":{"ingress":[` + ingress + `]}}}`)}
+func balancer(name, ingress string) setup {
+	return put("barrage/services/"+name, `{"metadata":{"labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-edge"}},
+		"spec":{"type":"LoadBalancer"},"status":{"loadBalancer":{"ingress":[`+ingress+`]}}}`)
 }
+
+func noDefault(api *fakekube.Cluster) {
+	api.Replace("/storageclasses/*", map[string]any{"/storageclasses/gp2": "{}", "/storageclasses/gp3": "{}"})
+}
+
+func certManager(api *fakekube.Cluster) { api.Install("cert-manager.io/v1", "Issuer", "ClusterIssuer") }
 
 type change func(*spec.Fleet, *spec.Cluster)
 
-// runChecks checks the example's first region against an API server. Only 127.0.0.1 resolves.
-func runChecks(t *testing.T, a responses, edit change) []Finding {
+// runChecks checks the example's first region in a fresh cluster. Only 127.0.0.1 resolves.
+func runChecks(t *testing.T, prepare setup, edit change) []Finding {
 	t.Helper()
 	text, err := os.ReadFile("../spec/testdata/fleet.yaml")
 	if err != nil {
@@ -110,8 +121,12 @@ func runChecks(t *testing.T, a responses, edit change) []Finding {
 	if err != nil {
 		t.Fatal(err)
 	}
-	api := httptest.NewServer(a)
-	defer api.Close()
+
+	api, _ := fakekube.Start(t)
+	fresh(api)
+	if prepare != nil {
+		prepare(api)
+	}
 	return Clusters(t.Context(), f, files, Options{
 		Open: func(name string) (*observe.Cluster, error) {
 			return observe.New(&rest.Config{Host: api.URL}, observe.Place{
@@ -143,36 +158,35 @@ func TestFindings(t *testing.T) {
 		f.Secrets = spec.Secrets{Certificates: spec.ByCertManager, Issuer: "own", PublicIssuer: "public"}
 	}
 	teams, running := applying("./team"), applying("./clusters/eu/eu-1")
-	locked := teams.with(controller(applier, "v1.7.0", "--default-service-account=default")).with(responses{"deny": "flux-system:default"})
-	noDefault := responses{classes: items(`{"metadata":{"name":"gp2"}}`, `{"metadata":{"name":"gp3"}}`)}
-	kedas := responses{apiServices: items(`{"spec":{"service":{"namespace":"keda","name":"metrics"}},"status":{"conditions":[{"type":"Available","status":"True"}]}}`)}
+	locked := teams.with(controller(applier, "v1.7.0", "--default-service-account=default")).with(deny("flux-system:default"))
+	kedas := put("/apiservices/"+observe.ExternalMetrics, `{"spec":{"service":{"namespace":"keda","name":"metrics"}},"status":{"conditions":[{"type":"Available","status":"True"}]}}`)
 	const ip = `{"ip":"127.0.0.1"}`
 
 	for _, c := range []struct {
 		check    string
 		result   Result
 		wantText string
-		api      responses
+		api      setup
 		edit     change
 	}{
-		{"kubernetes", Warning, "v1.30.0-gke.1 is not supported by the Flux", responses{"/version": `{"gitVersion":"v1.30.0-gke.1"}`}, nil},
-		{"kubernetes", Problem, "1.30 or later", responses{"/version": `{"gitVersion":"v1.29.9"}`}, nil},
+		{"kubernetes", Warning, "v1.30.0-gke.1 is not supported by the Flux", kubernetes("v1.30.0-gke.1"), nil},
+		{"kubernetes", Problem, "1.30 or later", kubernetes("v1.29.9"), nil},
 		{"kubernetes", Problem, "1.35 or later", nil, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ExactScaling = true }},
-		{"kubernetes", Problem, "Unauthorized", responses{"/version": "401"}, nil},
+		{"kubernetes", Problem, "Unauthorized", fail("/version", 401), nil},
 		{"identity", Problem, "eu-1 and eu-2 lead to the same", nil, func(f *spec.Fleet, c *spec.Cluster) {
 			second := *c
 			second.Name = "eu-2"
 			f.Regions[0].Clusters = append(f.Regions[0].Clusters, second)
 		}},
-		{"storage", OK, "creates the storage class own", responses{"/apis/storage.k8s.io/v1/csidrivers": items(`{"metadata":{"name":"disks"}}`)}, ownClass},
-		{"storage", Warning, "no CSI driver disks", responses{"/apis/storage.k8s.io/v1/csidrivers": items()}, ownClass},
+		{"storage", OK, "creates the storage class own", put("/csidrivers/disks", "{}"), ownClass},
+		{"storage", Warning, "no CSI driver disks", nil, ownClass},
 		{"storage", OK, "ssd", nil, nil},
 		{"storage", Problem, "one of: gp2, gp3", noDefault, nil},
 		{"storage", OK, "gp3", noDefault, func(_ *spec.Fleet, c *spec.Cluster) { c.StorageClass = "gp3" }},
 		{"storage", Problem, "no storage class gp3", nil, func(_ *spec.Fleet, c *spec.Cluster) { c.StorageClass = "gp3" }},
-		{"storage", Warning, "have volumes", noDefault.with(responses{"/api/v1/persistentvolumes": items(`{"spec":{"claimRef":{"namespace":"barrage","name":"data-core-eu-1-0"}},"status":{"phase":"Bound"}}`)}), nil},
-		{"metrics-server", Warning, "never removed", responses{"/apis/metrics.k8s.io/v1beta1": "404"}, nil},
-		{"metrics-server", Warning, "does not answer", responses{"/apis/metrics.k8s.io/v1beta1": "503"}, nil},
+		{"storage", Warning, "have volumes", put("/persistentvolumes/pv", `{"spec":{"claimRef":{"namespace":"barrage","name":"data-core-eu-1-0"}},"status":{"phase":"Bound"}}`).with(noDefault), nil},
+		{"metrics-server", Warning, "never removed", fail(metricsServer, 404), nil},
+		{"metrics-server", Warning, "does not answer", fail(metricsServer, 503), nil},
 		{"external-metrics", OK, "free", nil, nil},
 		{"external-metrics", Problem, "keda/metrics", kedas, nil},
 		{"external-metrics", OK, "keda/metrics", kedas, keda},
@@ -189,21 +203,21 @@ func TestFindings(t *testing.T) {
 		{"flux", Problem, "set flux.service_account", locked, existing},
 		{"flux", OK, "v1.7.0", locked, func(_ *spec.Fleet, c *spec.Cluster) { c.Flux.Existing, c.Flux.ServiceAccount = true, "barrage" }},
 		{"apis", Problem, "ScaledObject of keda.sh/v1alpha1; install KEDA", nil, keda},
-		{"apis", Problem, "serve PrometheusRule of", responses{"/apis/monitoring.coreos.com/v1": `{"resources":[{"kind":"PodMonitor"}]}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ServiceMonitor = true }},
+		{"apis", Problem, "serve PrometheusRule of", func(api *fakekube.Cluster) { api.Install("monitoring.coreos.com/v1", "PodMonitor") }, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ServiceMonitor = true }},
 		{"issuers", Problem, "no ClusterIssuer own", nil, issued},
-		{"issuers", Problem, "the Issuer own is not ready", responses{"/apis/cert-manager.io/v1/namespaces/barrage/issuers/own": "{}"}, func(f *spec.Fleet, _ *spec.Cluster) {
+		{"issuers", Problem, "the Issuer own is not ready", put("barrage/issuers/own", "{}").with(certManager), func(f *spec.Fleet, _ *spec.Cluster) {
 			f.Secrets = spec.Secrets{Certificates: spec.ByCertManager, Issuer: "own", IssuerKind: spec.Issuer}
 		}},
 		{"secrets", Note, ": barrage/ca, barrage/edge-public-tls, flux-system/", nil, func(f *spec.Fleet, _ *spec.Cluster) { f.Secrets.Certificates = spec.ByJob }},
-		{"issuers", Problem, "public is not ready", responses{issuer: "{}"}, issued},
-		{"issuers", Problem, "DNS-01", responses{issuer: `{"spec":{"acme":{"solvers":[{"http01":{}}]}},"status":{"conditions":[{"type":"Ready","status":"True"}]}}`}, issued},
-		{"permissions", Problem, "not: get pods/portforward in barrage, create pods/portforward in barrage;", responses{"deny": `"subresource":"portforward"`}, nil},
-		{"permissions", Problem, "create customresourcedefinitions", responses{"deny": "apiextensions"}, nil},
-		{"permissions", OK, "roll out", running.with(responses{"deny": "apiextensions"}), nil},
+		{"issuers", Problem, "public is not ready", put(issuer, "{}").with(certManager), issued},
+		{"issuers", Problem, "DNS-01", put(issuer, `{"spec":{"acme":{"solvers":[{"http01":{}}]}},"status":{"conditions":[{"type":"Ready","status":"True"}]}}`).with(certManager), issued},
+		{"permissions", Problem, "not: get pods/portforward in barrage, create pods/portforward in barrage;", deny(`"subresource":"portforward"`), nil},
+		{"permissions", Problem, "create customresourcedefinitions", deny("apiextensions"), nil},
+		{"permissions", OK, "roll out", running.with(deny("apiextensions")), nil},
 		{"secrets", Problem, "authorize creates controller-kubeconfig", running, func(f *spec.Fleet, c *spec.Cluster) { f.Controller.Cluster = c.Name }},
 		{"secrets", Note, ": barrage/core-eu-1-0-tls, barrage/edge-public-tls, barrage/edge-tls, barrage/federation-tls, flux-system/fleet-signers;", nil, nil},
 		{"secrets", Problem, "missing: flux-system/fleet-signers;", running, issued},
-		{"secrets", OK, "exist", responses{"/api/v1/namespaces/flux-system/secrets/fleet-signers": "{}"}, issued},
+		{"secrets", OK, "exist", put("flux-system/secrets/fleet-signers", "{}"), issued},
 		{"addresses", Note, "does not resolve yet", nil, nil},
 		{"addresses", Note, "does not exist yet", nil, endpoint(edge.Listener)},
 		{"addresses", Problem, "has no address", balancer("edge", ""), nil},
@@ -212,13 +226,11 @@ func TestFindings(t *testing.T) {
 		{"addresses", OK, "answers", balancer("edge", ip), endpoint(edge.Listener)},
 		{"addresses", OK, "answers", balancer("core-eu-1-0", ip), core(other.Listener.Addr().String())},
 		{"addresses", Problem, "point core.invalid", balancer("core-eu-1-0", ip), core("core.invalid:7000")},
-		{"addresses", Unknown, "core nodes are ready", balancer("core-eu-1-0", ip).with(responses{
-			"/apis/apps/v1/namespaces/barrage/statefulsets": items(`{"metadata":{"name":"core-eu-1"},"status":{"readyReplicas":1}}`),
-		}), core("core.invalid:7000")},
+		{"addresses", Unknown, "core nodes are ready", balancer("core-eu-1-0", ip).with(put("barrage/statefulsets/core-eu-1", `{"status":{"readyReplicas":1}}`)), core("core.invalid:7000")},
 	} {
 		t.Run(c.check+" "+string(c.result), func(t *testing.T) {
 			t.Parallel()
-			for _, f := range runChecks(t, fresh.with(c.api), c.edit) {
+			for _, f := range runChecks(t, c.api, c.edit) {
 				if f.Check != c.check {
 					continue
 				}
@@ -233,14 +245,20 @@ func TestFindings(t *testing.T) {
 }
 
 func TestFailedQueryIsUnknown(t *testing.T) {
-	for _, status := range []string{"403", "500"} {
-		found := runChecks(t, responses{"/version": fresh["/version"], "*": status}, nil)
+	for _, status := range []int{http.StatusForbidden, http.StatusInternalServerError} {
+		onlyVersion := func(r *fakekube.Request) int {
+			if r.URL.Path == "/version" {
+				return 0
+			}
+			return status
+		}
+		found := runChecks(t, func(api *fakekube.Cluster) { api.Intercept(onlyVersion) }, nil)
 		if len(found) < 10 {
 			t.Fatalf("checks are missing: %+v", found)
 		}
 		for _, f := range found[1:] {
 			if f.Result != Unknown || !f.Blocks {
-				t.Errorf("%s: %+v", status, f)
+				t.Errorf("%d: %+v", status, f)
 			}
 		}
 	}

@@ -1,80 +1,71 @@
 package observe
 
 import (
+	"bytes"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"strconv"
 	"strings"
 	"testing"
 
 	"k8s.io/client-go/rest"
 
 	"github.com/barrage-im/barrage/fleet/gitops/observe/observetest"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
 var place = Place{Namespace: "barrage", Folder: "clusters/eu/eu-1", FluxNamespace: "flux-system", Source: "flux-system"}
 
-// served is a cluster whose API server is a function.
-func served(t *testing.T, serve http.HandlerFunc) *Cluster {
+// open returns the client of a cluster. The tests of fleet/test/lab use a real API server.
+func open(t *testing.T, api *fakekube.Cluster) *Cluster {
 	t.Helper()
-	s := httptest.NewServer(serve)
-	t.Cleanup(s.Close)
-	c, err := New(&rest.Config{Host: s.URL}, place)
+	c, err := New(&rest.Config{Host: api.URL}, place)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-// api responds as an API server does, by path. Unknown paths return 404. The tests of
-// fleet/test/lab use a real API server.
-func api(t *testing.T, responses map[string]string, code int) *Cluster {
-	t.Helper()
-	return served(t, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		body, ok := responses[r.URL.Path]
-		switch {
-		case code != 0:
-			w.WriteHeader(code)
-			body = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"no","code":` + map[int]string{401: `401,"reason":"Unauthorized"`, 403: `403,"reason":"Forbidden"`}[code] + `}`
-		case !ok:
-			w.WriteHeader(http.StatusNotFound)
-			body = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"not found","reason":"NotFound","code":404}`
-		}
-		_, _ = w.Write([]byte(body))
-	})
-}
-
 const (
-	flux = "/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations"
-	repo = "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/gitrepositories/flux-system"
+	flux     = "flux-system/kustomizations/"
+	repo     = "flux-system/gitrepositories/flux-system"
+	workload = "barrage/deployments/edge"
 )
 
-func responses() map[string]string {
-	kustomization := func(name, ready, reason, message string, observed int) string {
-		return `{"apiVersion":"kustomize.toolkit.fluxcd.io/v1","kind":"Kustomization","metadata":{"name":"` + name + `","generation":2},"spec":{"path":"./clusters/eu/eu-1/` + strings.TrimPrefix(name, "barrage-") + `","suspend":` + strconv.FormatBool(name == "barrage-base") + `},
-			"status":{"lastAppliedRevision":"main@sha1:a","lastAttemptedRevision":"main@sha1:b","observedGeneration":` + strconv.Itoa(observed) + `,"conditions":[{"type":"Healthy","status":"True"},{"type":"Ready","status":"` + ready + `","reason":"` + reason + `","message":"` + message + `"}]}}`
+// readyStatus returns a patch that sets the condition Ready of a Kustomization.
+func readyStatus(ready, reason, message string) string {
+	return fmt.Sprintf(`{"status":{"conditions":[{"type":"Healthy","status":"True"},{"type":"Ready","status":%q,"reason":%q,"message":%q}]}}`, ready, reason, message)
+}
+
+// runningFleet returns a cluster in which Flux applies the fleet, with its parts in different states.
+func runningFleet(t *testing.T) *fakekube.Cluster {
+	api, _ := fakekube.Start(t)
+	api.InstallFlux()
+	api.Put(repo, `{"status":{"artifact":{"revision":"main@sha1:b"},"conditions":[{"type":"Ready","status":"True"}]}}`)
+
+	kustomization := func(name, folder, status string) {
+		api.Put(flux+name, `{"metadata":{"generation":2},"spec":{"path":"./clusters/eu/eu-1`+folder+`"},
+			"status":{"lastAppliedRevision":"main@sha1:a","lastAttemptedRevision":"main@sha1:b","observedGeneration":2}}`)
+		api.Patch(flux+name, status)
 	}
-	return map[string]string{
-		repo: `{"apiVersion":"source.toolkit.fluxcd.io/v1","kind":"GitRepository","metadata":{"name":"flux-system"},"status":{"artifact":{"revision":"main@sha1:b"},"conditions":[{"type":"Ready","status":"True"}]}}`,
-		flux: `{"apiVersion":"kustomize.toolkit.fluxcd.io/v1","kind":"KustomizationList","items":[` +
-			strings.Replace(kustomization("flux-system", "True", "ReconciliationSucceeded", "", 2), "/flux-system\",\"suspend", "\",\"suspend", 1) + "," +
-			kustomization("barrage-predictor", "False", "DependencyNotReady", "waits", 2) + "," +
-			kustomization("barrage-edge", "False", "HealthCheckFailed", "timeout\\n  waiting", 2) + "," +
-			kustomization("barrage-core", "True", "ReconciliationSucceeded", "", 1) + "," +
-			kustomization("barrage-base", "Unknown", "Progressing", "", 2) + `]}`,
-		"/apis/apps/v1/namespaces/barrage/deployments":  `{"apiVersion":"apps/v1","kind":"DeploymentList","items":[{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"edge"},"spec":{"replicas":3,"template":{"spec":{"containers":[{"image":"r/b@sha256:1"}]}}},"status":{"readyReplicas":2}}]}`,
-		"/apis/apps/v1/namespaces/barrage/statefulsets": `{"apiVersion":"apps/v1","kind":"StatefulSetList","items":[]}`,
-		"/api/v1/namespaces/barrage/services":           `{"apiVersion":"v1","kind":"ServiceList","items":[]}`,
-		"/api/v1/namespaces/flux-system/events": `{"apiVersion":"v1","kind":"EventList","items":[
-			{"apiVersion":"v1","kind":"Event","metadata":{"name":"1"},"type":"Warning","lastTimestamp":"2026-01-02T03:04:06Z","message":"failed","involvedObject":{"name":"barrage-edge"}},
-			{"apiVersion":"v1","kind":"Event","metadata":{"name":"2"},"type":"Normal","lastTimestamp":"2026-01-02T03:04:05Z","message":"fine","involvedObject":{"name":"barrage-core"}}]}`,
-	}
+	kustomization("flux-system", "", readyStatus("True", "ReconciliationSucceeded", ""))
+	kustomization("barrage-predictor", "/predictor", readyStatus("False", "DependencyNotReady", "waits"))
+	kustomization("barrage-edge", "/edge", readyStatus("False", "HealthCheckFailed", "timeout\n  waiting"))
+	kustomization("barrage-core", "/core", readyStatus("True", "ReconciliationSucceeded", ""))
+	kustomization("barrage-base", "/base", readyStatus("Unknown", "Progressing", ""))
+	api.Patch(flux+"barrage-core", `{"status":{"observedGeneration":1}}`)
+	api.Patch(flux+"barrage-base", `{"spec":{"suspend":true}}`)
+
+	api.Put(workload, `{"spec":{"replicas":3,"template":{"spec":{"containers":[{"image":"r/b@sha256:1"}]}}},"status":{"readyReplicas":2}}`)
+	api.Put("flux-system/events/1", `{"type":"Warning","lastTimestamp":"2026-01-02T03:04:06Z","message":"failed","involvedObject":{"name":"barrage-edge"}}`)
+	api.Put("flux-system/events/2", `{"type":"Normal","lastTimestamp":"2026-01-02T03:04:05Z","message":"fine","involvedObject":{"name":"barrage-core"}}`)
+	return api
 }
 
 func TestClusterIsRead(t *testing.T) {
-	s := api(t, responses(), 0).Status(t.Context())
+	api := runningFleet(t)
+	s := open(t, api).Status(t.Context())
 	if !s.Known || s.Fetched != "main@sha1:b" || s.Source != "" || len(s.Parts) != 4 {
 		t.Fatalf("%+v", s)
 	}
@@ -94,9 +85,8 @@ func TestClusterIsRead(t *testing.T) {
 	if p := s.Replicas["edge"]; p != (Pods{3, 2, "r/b@sha256:1"}) {
 		t.Errorf("%+v", p)
 	}
-	gone := responses()
-	gone[flux] = strings.Replace(gone[flux], "HealthCheckFailed", "ArtifactFailed", 1)
-	if edge := api(t, gone, 0).Status(t.Context()).Parts[2]; edge.Failed || edge.Ready {
+	api.Patch(flux+"barrage-edge", readyStatus("False", "ArtifactFailed", ""))
+	if edge := open(t, api).Status(t.Context()).Parts[2]; edge.Failed || edge.Ready {
 		t.Errorf("the repository's files are gone: %+v", edge)
 	}
 	if s.Event != "2026-01-02T03:04:06Z warning: barrage-edge: failed" {
@@ -106,17 +96,21 @@ func TestClusterIsRead(t *testing.T) {
 
 // If any part of a cluster cannot be read, its status is unknown and has the reason.
 func TestUnreadableCluster(t *testing.T) {
-	part := responses()
-	delete(part, "/apis/apps/v1/namespaces/barrage/statefulsets")
+	failing := func(target string, status int) *Cluster {
+		api := runningFleet(t)
+		api.Fail(target, status)
+		return open(t, api)
+	}
+	withoutFlux, _ := fakekube.Start(t)
 	down, err := New(&rest.Config{Host: "http://127.0.0.1:1"}, place)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for wantText, c := range map[string]*Cluster{
-		"expired":            api(t, responses(), 401),
-		"access denied":      api(t, responses(), 403),
-		"Flux is not set up": api(t, nil, 0),
-		"not found":          api(t, part, 0),
+		"expired":            failing("*", http.StatusUnauthorized),
+		"access denied":      failing("*", http.StatusForbidden),
+		"Flux is not set up": open(t, withoutFlux),
+		"not found":          failing("statefulsets", http.StatusNotFound),
 		"does not answer":    down,
 	} {
 		if s := c.Status(t.Context()); s.Known || !strings.Contains(s.Why, wantText) || len(s.Parts) > 0 {
@@ -132,9 +126,11 @@ func TestUnreadableCluster(t *testing.T) {
 // detected.
 func TestContextThatLeadsElsewhere(t *testing.T) {
 	for _, there := range []string{"clusters/us/us-1", "clusters/eu/eu-10"} {
-		other := responses()
-		other[flux] = strings.ReplaceAll(other[flux], "clusters/eu/eu-1", there)
-		c := api(t, other, 0)
+		api := runningFleet(t)
+		for _, key := range api.Keys(flux + "*") {
+			fakekube.Update(api, key, func(k *json.RawMessage) { *k = bytes.ReplaceAll(*k, []byte(place.Folder), []byte(there)) })
+		}
+		c := open(t, api)
 		if s := c.Status(t.Context()); s.Known || len(s.Parts) > 0 || !strings.Contains(s.Why, "another cluster: Flux applies "+there+" there, not clusters/eu/eu-1; correct") {
 			t.Errorf("%+v", s)
 		}
@@ -145,28 +141,21 @@ func TestContextThatLeadsElsewhere(t *testing.T) {
 }
 
 func TestBlockedSyncNamesTheCommandThatResumes(t *testing.T) {
-	const workload = "/apis/apps/v1/namespaces/barrage/deployments"
-	for wantText, change := range map[string]func(map[string]string){
-		"flux resume source git flux-system": func(a map[string]string) {
-			a[repo] = strings.Replace(a[repo], `"status"`, `"spec":{"suspend":true},"status"`, 1)
-		},
-		"flux resume kustomization flux-system": func(a map[string]string) {
-			a[flux] = strings.Replace(a[flux], `"suspend":false`, `"suspend":true`, 1)
-		},
-		"kubectl -n barrage rollout resume deployment/edge": func(a map[string]string) {
-			a[workload] = strings.Replace(a[workload], `"name":"edge"},"spec":{`, `"name":"edge","namespace":"barrage"},"spec":{"paused":true,`, 1)
-		},
-		"kubectl -n barrage annotate deployment/edge kustomize.toolkit.fluxcd.io/reconcile-": func(a map[string]string) {
-			a[workload] = strings.Replace(a[workload], `"name":"edge"}`, `"name":"edge","namespace":"barrage","annotations":{"kustomize.toolkit.fluxcd.io/reconcile":"disabled"}}`, 1)
+	for wantText, change := range map[string]struct{ key, patch string }{
+		"flux resume source git flux-system":                {repo, `{"spec":{"suspend":true}}`},
+		"flux resume kustomization flux-system":             {flux + "flux-system", `{"spec":{"suspend":true}}`},
+		"kubectl -n barrage rollout resume deployment/edge": {workload, `{"spec":{"paused":true}}`},
+		"kubectl -n barrage annotate deployment/edge kustomize.toolkit.fluxcd.io/reconcile-": {
+			workload, `{"metadata":{"annotations":{"kustomize.toolkit.fluxcd.io/reconcile":"disabled"}}}`,
 		},
 	} {
-		a := responses()
-		change(a)
-		if s := api(t, a, 0).Status(t.Context()); !s.Known || !strings.HasSuffix(s.SyncBlocked, "; "+wantText) {
+		api := runningFleet(t)
+		api.Patch(change.key, change.patch)
+		if s := open(t, api).Status(t.Context()); !s.Known || !strings.HasSuffix(s.SyncBlocked, "; "+wantText) {
 			t.Errorf("%+v, want %s", s, wantText)
 		}
 	}
-	if s := api(t, responses(), 0).Status(t.Context()); s.SyncBlocked != "" {
+	if s := open(t, runningFleet(t)).Status(t.Context()); s.SyncBlocked != "" {
 		t.Errorf("nothing is suspended: %q", s.SyncBlocked)
 	}
 }
@@ -191,34 +180,25 @@ func TestPageIsBounded(t *testing.T) {
 	}
 }
 
+// putEdge adds the pod of an edge. status has more fields of its status, each after a comma.
+func putEdge(api *fakekube.Cluster, name, status string) {
+	api.Put("barrage/pods/"+name, `{"metadata":{"labels":{"app.kubernetes.io/name":"edge"}},"status":{"podIP":"10.0.0.1"`+status+`}}`)
+}
+
 // edge is a cluster with one edge, which serves a page of metrics.
 func edge(t *testing.T, page func(io.Writer)) *Cluster {
 	t.Helper()
-	return served(t, func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/pods/edge-1/portforward") {
-			observetest.Forward(w, r, page)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write([]byte(`{"kind":"PodList","apiVersion":"v1","items":[{"metadata":{"name":"edge-1","uid":"1"},"status":{"podIP":"10.0.0.1"}}]}`))
-	})
+	api := runningFleet(t)
+	putEdge(api, "edge-1", "")
+	api.Forward = func(w http.ResponseWriter, r *http.Request, _ string) { observetest.Forward(w, r, page) }
+	return open(t, api)
 }
 
 func TestNewestEventIsOnLaterPage(t *testing.T) {
-	c := served(t, func(w http.ResponseWriter, r *http.Request) {
-		body := responses()[r.URL.Path]
-		switch {
-		case r.URL.Query().Get("continue") == "more":
-			body = `{"apiVersion":"v1","kind":"EventList","items":[{"eventTime":"2026-01-02T03:04:06.500000Z","message":"newest","involvedObject":{"name":"z"}}]}`
-		case strings.HasSuffix(r.URL.Path, "/events"):
-			body = strings.Replace(body, `"items"`, `"metadata":{"continue":"more"},"items"`, 1)
-		case body == "":
-			http.NotFound(w, r)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = io.WriteString(w, body)
-	})
+	api := runningFleet(t)
+	api.PageSize = 2
+	api.Put("flux-system/events/3", `{"eventTime":"2026-01-02T03:04:06.500000Z","message":"newest","involvedObject":{"name":"z"}}`)
+	c := open(t, api)
 	if s := c.Status(t.Context()); s.Event != "2026-01-02T03:04:06Z z: newest" {
 		t.Errorf("%+v", s)
 	}
@@ -226,28 +206,28 @@ func TestNewestEventIsOnLaterPage(t *testing.T) {
 
 func TestFailedApplyMayPass(t *testing.T) {
 	for reason, want := range map[string]bool{"ReconciliationFailed": true, "HealthCheckFailed": false} {
-		a := responses()
-		a[flux] = strings.Replace(a[flux], "HealthCheckFailed", reason, 1)
-		if edge := api(t, a, 0).Status(t.Context()).Parts[2]; !edge.Failed || edge.MayPass != want {
+		api := runningFleet(t)
+		api.Patch(flux+"barrage-edge", readyStatus("False", reason, "timeout"))
+		if edge := open(t, api).Status(t.Context()).Parts[2]; !edge.Failed || edge.MayPass != want {
 			t.Errorf("%s: %+v", reason, edge)
 		}
 	}
 }
 
 func TestEncryptedSecretsAreNoSignOfAnotherCluster(t *testing.T) {
-	a := responses()
-	a[flux] = strings.NewReplacer("barrage-base", "barrage-secrets", "./clusters/eu/eu-1/base", "./secrets/eu-1").Replace(a[flux])
-	if s := api(t, a, 0).Status(t.Context()); !s.Known || len(s.Parts) != 4 {
+	api := runningFleet(t)
+	api.Delete(flux + "barrage-base")
+	api.Put(flux+"barrage-secrets", `{"spec":{"path":"./secrets/eu-1"}}`)
+	if s := open(t, api).Status(t.Context()); !s.Known || len(s.Parts) != 4 {
 		t.Errorf("%+v", s)
 	}
 }
 
 func TestVersionIgnoresUserImages(t *testing.T) {
-	a := responses()
-	a["/apis/apps/v1/namespaces/barrage/deployments"] = `{"apiVersion":"apps/v1","kind":"DeploymentList","items":[
-		{"metadata":{"name":"edge"},"spec":{"template":{"spec":{"containers":[{"name":"agent","image":"a"},{"name":"edge","image":"b"}]}}}},
-		{"metadata":{"name":"bot","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-extra"}}}]}`
-	if s := api(t, a, 0).Status(t.Context()); len(s.Replicas) != 1 || s.Replicas["edge"].Image != "b" {
+	api := runningFleet(t)
+	api.Put(workload, `{"spec":{"template":{"spec":{"containers":[{"name":"agent","image":"a"},{"name":"edge","image":"b"}]}}}}`)
+	api.Put("barrage/deployments/bot", `{"metadata":{"labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-extra"}}}`)
+	if s := open(t, api).Status(t.Context()); len(s.Replicas) != 1 || s.Replicas["edge"].Image != "b" {
 		t.Errorf("%+v", s)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,23 +27,21 @@ func TestSamplesSkipOnlyDeadPods(t *testing.T) {
 		"crashing":     {fmt.Sprintf(conditions, "False", "False"), false, false},
 		"silent":       {fmt.Sprintf(conditions, "True", "True"), false, false},
 	} {
-		var gone atomic.Bool
-		samples, err := served(t, func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case strings.HasSuffix(r.URL.Path, "/good/portforward"):
+		api := runningFleet(t)
+		putEdge(api, "good", "")
+		putEdge(api, "other", ","+c.status)
+		api.Forward = func(w http.ResponseWriter, r *http.Request, pod string) {
+			if pod == "good" {
 				observetest.Forward(w, r, func(w io.Writer) { _, _ = io.WriteString(w, edgePage) })
-			case strings.HasSuffix(r.URL.Path, "/portforward"):
-				gone.Store(c.vanishes)
-				http.NotFound(w, r)
-			default:
-				items := `{"metadata":{"name":"good","uid":"1"},"status":{"podIP":"10.0.0.1"}}`
-				if !gone.Load() {
-					items += `,{"metadata":{"name":"other","uid":"2"},"status":{"podIP":"10.0.0.2",` + c.status + `}}`
-				}
-				w.Header().Set("Content-Type", "application/json")
-				fmt.Fprintf(w, `{"kind":"PodList","apiVersion":"v1","items":[%s]}`, items)
+				return
 			}
-		}).Samples(t.Context(), 8090)
+			if c.vanishes {
+				api.Delete("barrage/pods/other")
+			}
+			http.NotFound(w, r)
+		}
+
+		samples, err := open(t, api).Samples(t.Context(), 8090)
 		if (err == nil) != c.skipped || len(samples) != 1 {
 			t.Errorf("%s: %d samples, %v", name, len(samples), err)
 		}
@@ -69,9 +66,8 @@ func TestDrainedEdgeIsRead(t *testing.T) {
 
 func TestMissingSecretIsNamed(t *testing.T) {
 	const (
-		pod = `{"apiVersion":"v1","kind":"PodList","items":[{"metadata":{"name":"edge-a"},` +
-			`"status":{"phase":"Pending","containerStatuses":[{"state":{"waiting":{"reason":%q,"message":%q}}}]}}]}`
-		event = `{"apiVersion":"v1","kind":"EventList","items":[{"lastTimestamp":"2026-01-02T03:04:06Z","involvedObject":{"name":"edge-a"},"message":%q}]}`
+		pending = `,"phase":"Pending","containerStatuses":[{"state":{"waiting":{"reason":%q,"message":%q}}}]`
+		event   = `{"lastTimestamp":"2026-01-02T03:04:06Z","involvedObject":{"kind":"Pod","name":"edge-a"},"message":%q}`
 
 		notMounted = `MountVolume.SetUp failed for volume "hook" : secret "hook" not found`
 		want       = "edge-a needs the Secret hook, which does not exist; run barrage fleet bootstrap"
@@ -86,11 +82,11 @@ func TestMissingSecretIsNamed(t *testing.T) {
 		"it has been created": {"ImagePullBackOff", "no such image", notMounted, false},
 		"a ConfigMap":         {"CreateContainerConfigError", `configmap "hook" not found`, "", false},
 	} {
-		cluster := responses()
-		cluster["/api/v1/namespaces/barrage/pods"] = fmt.Sprintf(pod, c.reason, c.message)
-		cluster["/api/v1/namespaces/barrage/events"] = fmt.Sprintf(event, c.event)
+		api := runningFleet(t)
+		putEdge(api, "edge-a", fmt.Sprintf(pending, c.reason, c.message))
+		api.Put("barrage/events/1", fmt.Sprintf(event, c.event))
 
-		edge := api(t, cluster, 0).Status(t.Context()).Parts[2]
+		edge := open(t, api).Status(t.Context()).Parts[2]
 		if edge.NoSecret != c.missing || strings.Contains(edge.Message, want) != c.missing {
 			t.Errorf("%s: got %+v, want a missing Secret: %t", name, edge, c.missing)
 		}

@@ -1,14 +1,12 @@
 package reach
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -22,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 )
 
 type node struct {
@@ -40,57 +39,42 @@ type world struct {
 	forwarded   sync.Map
 }
 
-// newWorld takes the pods of each cluster. Their names say how they behave.
+// newWorld takes the pods of each cluster. Their names say how they behave, and are listed in alphabetical order.
 func newWorld(t *testing.T, clusters ...string) *world {
 	flags := operatortest.Serve(t, node{})
 	life, kill := context.WithCancel(t.Context())
 	w := &world{Core: &Core{hedgeDelay: time.Hour}, server: flags[1], tls: flags[3], kill: kill}
-	misbehaves := func(rw http.ResponseWriter, name string) bool {
-		rw.Header().Set("Content-Type", "application/json")
-		switch name {
-		case "silent":
-			<-t.Context().Done()
-		case "forbidden":
-			rw.WriteHeader(http.StatusForbidden)
-			fmt.Fprint(rw, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403,"message":"no"}`)
-		default:
-			return false
-		}
-		return true
-	}
 	for i, pods := range clusters {
-		mux := http.NewServeMux()
-		mux.HandleFunc("/api/v1/namespaces/live/pods", func(rw http.ResponseWriter, _ *http.Request) {
-			if misbehaves(rw, pods) {
-				return
+		api, server := fakekube.Start(t)
+		for name := range strings.FieldsSeq(pods) {
+			ready := map[bool]string{true: "True", false: "False"}[name != "unready"]
+			api.Put("live/pods/"+name, fmt.Sprintf(`{"metadata":{"labels":{"app.kubernetes.io/name":"core"}},
+				"status":{"podIP":"127.0.0.1","conditions":[{"type":"Ready","status":%q}]}}`, ready))
+		}
+
+		// A cluster misbehaves as a whole if it has only one such name.
+		api.Intercept(func(r *fakekube.Request) int {
+			switch cmp.Or(r.Name, pods) {
+			case "silent":
+				<-t.Context().Done()
+				return http.StatusGatewayTimeout
+			case "forbidden":
+				return http.StatusForbidden
 			}
-			var items []string
-			for name := range strings.FieldsSeq(pods) {
-				ready := map[bool]string{true: "True", false: "False"}[name != "unready"]
-				items = append(items, fmt.Sprintf(`{"metadata":{"name":%q},"status":{"podIP":"127.0.0.1","conditions":[{"type":"Ready","status":%q}]}}`, name, ready))
-			}
-			fmt.Fprintf(rw, `{"kind":"PodList","apiVersion":"v1","items":[%s]}`, strings.Join(items, ","))
+			return 0
 		})
-		mux.HandleFunc("/api/v1/namespaces/live/pods/{pod}/portforward", func(rw http.ResponseWriter, r *http.Request) {
-			w.forwarded.Store(r.PathValue("pod"), true)
-			switch name := r.PathValue("pod"); {
-			case misbehaves(rw, name):
-			case name == "crashed":
+		api.Forward = func(rw http.ResponseWriter, r *http.Request, pod string) {
+			w.forwarded.Store(pod, true)
+			switch pod {
+			case "crashed":
 				observetest.Forward(rw, r, nil)
-			case name == "mortal":
+			case "mortal":
 				observetest.ForwardTo(rw, r.WithContext(life), w.server)
 			default:
 				observetest.ForwardTo(rw, r, w.server)
 			}
-		})
-		api := httptest.NewServer(mux)
-		t.Cleanup(api.Close)
-		file := filepath.Join(t.TempDir(), "kubeconfig")
-		text := fmt.Sprintf(`{"clusters":[{"name":"c","cluster":{"server":%q}}],"contexts":[{"name":"c","context":{"cluster":"c"}}]}`, api.URL)
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
 		}
-		w.clusters = append(w.clusters, cluster{fmt.Sprint("k", i), file, "c", "live", coreSelector})
+		w.clusters = append(w.clusters, cluster{fmt.Sprint("k", i), server.Kubeconfig, api.Name, "live", coreSelector})
 	}
 	return w
 }
@@ -111,12 +95,12 @@ func request(ctx context.Context, core rpc.OperatorClient) error {
 
 func TestCommandReachesBestLivePod(t *testing.T) {
 	for clusters, want := range map[string]string{
-		"unready good":            "good",
-		"unready|good":            "good",
-		"crashed unready":         "unready",
-		"forbidden||crashed|good": "good",
-		"silent|silent unready":   "unready",
-		"excluded unready":        "unready",
+		"unready working":            "working",
+		"unready|working":            "working",
+		"crashed unready":            "unready",
+		"forbidden||crashed|working": "working",
+		"silent|silent unready":      "unready",
+		"excluded unready":           "unready",
 	} {
 		t.Run(clusters, func(t *testing.T) {
 			w := newWorld(t, strings.Split(clusters, "|")...)
@@ -171,7 +155,7 @@ func TestErrorListsEachClusterAndPod(t *testing.T) {
 }
 
 func TestCoreOfAnotherFleetIsRefused(t *testing.T) {
-	w := newWorld(t, "good")
+	w := newWorld(t, "working")
 	w.tls = newWorld(t).tls
 	if err := Explain(request(t.Context(), rpc.NewOperatorClient(w.dial(t)))); !strings.Contains(fmt.Sprint(err), "this fleet's CA") {
 		t.Errorf("got %v", err)

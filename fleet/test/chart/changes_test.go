@@ -1,43 +1,36 @@
 package chart_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/protocol/testkit/fakekube"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// A cluster has objects by their paths. It serves as much of the API as Helm's lookup needs.
+// A cluster has the objects that Helm looks up, by their keys in package fakekube.
 type cluster map[string]object
 
 const (
-	sets       = "/apis/apps/v1/namespaces/chat/statefulsets"
-	coreSet    = sets + "/barrage-core"
-	claims     = "/api/v1/namespaces/chat/persistentvolumeclaims/"
+	coreSet    = "chat/statefulsets/barrage-core"
+	claims     = "chat/persistentvolumeclaims/"
 	coreClaim  = claims + "data-barrage-core-"
-	corePod    = "/api/v1/namespaces/chat/pods/barrage-core-"
-	edges      = "/apis/apps/v1/namespaces/chat/deployments/barrage-edge"
-	scalers    = "/apis/autoscaling/v2/namespaces/chat/horizontalpodautoscalers"
-	metricsAPI = "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.external.metrics.k8s.io"
+	corePod    = "chat/pods/barrage-core-"
+	edges      = "chat/deployments/barrage-edge"
+	edgeScaler = "chat/horizontalpodautoscalers/barrage-edge"
+	metricsAPI = "/apiservices/v1beta1.external.metrics.k8s.io"
 )
 
-func (c cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	o := c[r.URL.Path]
-	if r.URL.Path == sets && c[coreSet] != nil {
-		o = object{"apiVersion": "apps/v1", "kind": "StatefulSetList", "items": []any{c[coreSet]}}
+// serve returns the kubeconfig of an API server with the objects.
+func (c cluster) serve(t *testing.T) string {
+	api, server := fakekube.Start(t)
+	for key, o := range c {
+		if o != nil {
+			api.Put(key, o)
+		}
 	}
-	if o == nil {
-		http.NotFound(w, r)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(o)
+	return server.Kubeconfig
 }
 
 // installed returns a cluster that runs a rendered release.
@@ -45,25 +38,10 @@ func installed(t *testing.T, rendered string) cluster {
 	t.Helper()
 	all := objects(t, rendered)
 	c := cluster{
-		"/version": {"major": "1", "minor": "33", "gitVersion": "v1.33.0"}, "/api": {"versions": []string{"v1"}},
 		coreSet: all["StatefulSet/barrage-core"], claims + "barrage-backups": all["PersistentVolumeClaim/barrage-backups"],
 		metricsAPI: all["APIService/v1beta1.external.metrics.k8s.io"], edges: all["Deployment/barrage-edge"],
-		scalers: {"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscalerList", "items": []any{all["HorizontalPodAutoscaler/barrage-edge"]}},
+		edgeScaler: all["HorizontalPodAutoscaler/barrage-edge"],
 	}
-	resources := map[string][]any{}
-	all["Pod"] = object{"apiVersion": "v1", "kind": "Pod"}
-	for _, o := range all {
-		api, kind := o["apiVersion"].(string), o["kind"].(string)
-		resources[api] = append(resources[api], object{"name": strings.ToLower(kind) + "s", "kind": kind, "namespaced": kind != "APIService"})
-	}
-	var groups []any
-	for api, list := range resources {
-		if group, version, has := strings.Cut(api, "/"); has {
-			groups = append(groups, object{"name": group, "versions": []any{object{"groupVersion": api, "version": version}}})
-			c["/apis/"+api] = object{"groupVersion": api, "resources": list}
-		}
-	}
-	c["/apis"], c["/api/v1"] = object{"groups": groups}, object{"groupVersion": "v1", "resources": resources["v1"]}
 	claim := at(c[coreSet], "spec", "volumeClaimTemplates").([]any)[0]
 	for _, i := range []string{"0", "1", "2"} {
 		c[coreClaim+i] = object{
@@ -95,7 +73,10 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 	down := func(i string) func(cluster) { return set("status conditions", []any{}, corePod+i) }
 	updated := func(n int) func(cluster) { return set("status", object{"replicas": 3, "updatedReplicas": n}, edges) }
 	scaler := func(target string) func(cluster) {
-		return set("items", []any{object{"metadata": object{"name": "mine"}, "spec": object{"scaleTargetRef": object{"name": target}}}}, scalers)
+		return func(c cluster) {
+			delete(c, edgeScaler)
+			c["chat/horizontalpodautoscalers/mine"] = object{"spec": object{"scaleTargetRef": object{"name": target}}}
+		}
 	}
 	const fixed = "predictor.autoscaler=none,edge.autoscaling=false"
 	noSet := func(c cluster) { delete(c, coreSet) }
@@ -145,13 +126,7 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 			for _, step := range c.before {
 				step(api)
 			}
-			server := httptest.NewServer(api)
-			defer server.Close()
-			kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-			text := fmt.Sprintf("current-context: c\ncontexts: [{name: c, context: {cluster: c}}]\nclusters: [{name: c, cluster: {server: %q}}]", server.URL)
-			if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			kubeconfig := api.serve(t)
 			t.Setenv("KUBECACHEDIR", t.TempDir())
 			out, err := helm(t, values, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kubeconfig="+kubeconfig, "--set="+c.set)
 			if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
