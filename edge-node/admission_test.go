@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -48,7 +49,7 @@ func gated(t *testing.T, mode string, service func(question string) string, chan
 		_, _ = io.WriteString(w, service(strings.TrimSpace(fmt.Sprint(q.Type, " ", q.User, " ", q.Room))))
 	}))
 	t.Cleanup(server.Close)
-	path := tempFile(t, []byte(secret))
+	path := tempfile.Write(t, "file", []byte(secret))
 	core, reg := startCore(t), prometheus.NewRegistry()
 	e := startEdgeWith(t, core, reg, append([]func(*Config){func(c *Config) {
 		c.Admission.Address, c.Admission.Secret, c.Admission.Deadline = server.URL, path, 5*time.Second

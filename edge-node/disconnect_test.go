@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -81,7 +82,7 @@ func TestTokensWithADateInMillisecondsAreRevokedToo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, _ := startAPI(t, startCore(t), func(c *Config) { c.Auth.Keys = append(c.Auth.Keys, token.EdDSA+":"+tempFile(t, public)) })
+	b, _ := startAPI(t, startCore(t), func(c *Config) { c.Auth.Keys = append(c.Auth.Keys, token.EdDSA+":"+tempfile.Write(t, "file", public)) })
 	signed, err := token.Sign(token.Claims{RegisteredClaims: jwt.RegisteredClaims{
 		Subject: "bob", IssuedAt: jwt.NewNumericDate(time.Unix(time.Now().UnixMilli(), 0)), ExpiresAt: jwt.NewNumericDate(time.Now().Add(time.Hour)),
 	}, Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleMember}}}, token.EdDSA, key, "")

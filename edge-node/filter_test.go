@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -28,7 +29,7 @@ func startWithRules(t *testing.T, core *coretest.Core, change ...func(*Config)) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := tempFile(t, text)
+	path := tempfile.Write(t, "file", text)
 	e := startEdge(t, core, append([]func(*Config){func(c *Config) { c.Filter.Keys = []string{path} }}, change...)...)
 	var entries []filter.Entry
 	for a := filter.Flag; a <= filter.Block; a++ {

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -90,16 +89,6 @@ func endpoints(e *Edge, schemes ...string) []string {
 		scheme, _, _ := strings.Cut(url, ":")
 		return !slices.Contains(schemes, scheme)
 	})
-}
-
-// tempFile writes a file that is deleted at the end of the test, and returns its path.
-func tempFile(t testing.TB, content []byte) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // promptly is await.True for events that a slower timer, such as a lease or a default

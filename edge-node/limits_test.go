@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -44,7 +45,7 @@ func issuer(t testing.TB) (sign func(user string, made *jwt.NumericDate, lifetim
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := tempFile(t, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
+	path := tempfile.Write(t, "file", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 	sign = func(user string, made *jwt.NumericDate, lifetime time.Duration, grants ...token.Grant) string {
 		raw, err := token.Sign(token.Claims{
 			RegisteredClaims: jwt.RegisteredClaims{Subject: user, IssuedAt: made, ExpiresAt: jwt.NewNumericDate(time.Now().Add(lifetime))},

@@ -4,6 +4,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func TestBusyPortNamesItsFlag(t *testing.T) {
@@ -24,7 +26,7 @@ func TestBusyPortNamesItsFlag(t *testing.T) {
 		cfg.Name = "edge-1"
 		cfg.Region = "eu"
 		cfg.Core = []string{core.Address()}
-		cfg.Auth.Keys = []string{"HS256:" + tempFile(t, []byte(strings.Repeat("secret", 8)))}
+		cfg.Auth.Keys = []string{"HS256:" + tempfile.Write(t, "file", []byte(strings.Repeat("secret", 8)))}
 		cfg.Listen = listen
 
 		_, err := Start(t.Context(), cfg, Options{Plaintext: true})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -39,7 +40,7 @@ func TestOwnOriginRequiresTokensAndWebSocket(t *testing.T) {
 	for anonymous, appStatus := range map[bool]int{false: 101, true: 403} {
 		e := startEdge(t, startCore(t), func(c *Config) {
 			c.Listen.Origins, c.Anonymous = []string{site}, anonymous
-			c.Auth.Keys = []string{"HS256:" + tempFile(t, []byte("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKL"))}
+			c.Auth.Keys = []string{"HS256:" + tempfile.Write(t, "file", []byte("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKL"))}
 		})
 		for _, c := range []struct {
 			path, origin string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -17,7 +18,7 @@ func TestConfinedIssuerReachesNoOtherApplication(t *testing.T) {
 	secret := []byte("0123456789abcdef0123456789abcdef")
 	core := startCore(t)
 	b, unconfined := startAPI(t, core, func(c *Config) {
-		c.Auth.Issuers = []auth.Issuer{{Issuer: "shop", Prefix: "shop:", Keys: []string{"HS256:" + tempFile(t, secret)}}}
+		c.Auth.Issuers = []auth.Issuer{{Issuer: "shop", Prefix: "shop:", Keys: []string{"HS256:" + tempfile.Write(t, "file", secret)}}}
 	})
 	sign := func(verbs ...string) string {
 		c := token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleOwner, Verbs: verbs}}}

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/ops/trace/tracetest"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -37,7 +38,7 @@ func watchedChecks(t *testing.T, share float64) (e *Edge, sign func(string, time
 	}, trust, func(c *Config) {
 		c.Listen.API, c.Tracing.Share = "127.0.0.1:0", share
 		c.Admission.Address, c.Admission.Deadline = admission.URL, 5*time.Second
-		c.Admission.Secret = tempFile(t, []byte("whsec_"+base64.StdEncoding.EncodeToString(make([]byte, 32))))
+		c.Admission.Secret = tempfile.Write(t, "file", []byte("whsec_"+base64.StdEncoding.EncodeToString(make([]byte, 32))))
 	})
 	setPolicy(t, core, e, func(p *rpc.Policy) { p.Hook, p.Admission, p.MessageBytes = "closed", "closed", 10 })
 	return e, sign, parents

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -47,7 +46,7 @@ func newKeyPair(t testing.TB, algorithm string) keyPair {
 	if public == nil {
 		public = private
 	}
-	return keyPair{algorithm, key, public, file(t, public)}
+	return keyPair{algorithm, key, public, tempfile.Write(t, "key", public)}
 }
 
 // rsaKey is made only once, because that takes up to a second. No test needs two.
@@ -63,15 +62,6 @@ func newKey(algorithm string) (private, public []byte, err error) {
 	}
 	rsaKey.once.Do(func() { rsaKey.private, rsaKey.public, rsaKey.err = token.NewKey(algorithm) })
 	return rsaKey.private, rsaKey.public, rsaKey.err
-}
-
-func file(t testing.TB, content []byte) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // noon is the time of the verifier in these tests.
@@ -375,7 +365,7 @@ func TestEd25519ByItsOtherName(t *testing.T) {
 	set := bytes.Replace(keySet(t, map[string]keyPair{"k": p}), []byte(`"EdDSA"`), []byte(`"Ed25519"`), 1)
 	for name, cfg := range map[string]Config{
 		"a key file": {Issuer: Issuer{Keys: []string{"Ed25519:" + p.path}}},
-		"a key set":  {Issuer: Issuer{JWKSFile: file(t, set)}},
+		"a key set":  {Issuer: Issuer{JWKSFile: tempfile.Write(t, "key", set)}},
 	} {
 		v := verifier(t, cfg)
 		for _, raw := range []string{raw, p.sign(t, c, "")} {

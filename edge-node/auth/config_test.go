@@ -9,6 +9,7 @@ import (
 	"time"
 
 	opsconfig "github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -21,15 +22,15 @@ func TestKeysThatAreRefused(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ key, want string }{
 		"public key as secret":  {"HS256:" + rs.path, "must not be a PEM key"},
-		"short secret":          {"HS256:" + file(t, []byte("password")), "at least 32 bytes"},
+		"short secret":          {"HS256:" + tempfile.Write(t, "key", []byte("password")), "at least 32 bytes"},
 		"wrong algorithm":       {"RS256:" + ed.path, "the key is for EdDSA, not RS256"},
-		"private key":           {"EdDSA:" + file(t, private), "PRIVATE KEY"},
+		"private key":           {"EdDSA:" + tempfile.Write(t, "key", private), "PRIVATE KEY"},
 		"unknown algorithm":     {"none:" + ed.path, "ALGORITHM:path"},
 		"algorithm in capitals": {"EDDSA:" + ed.path, "ALGORITHM:path"},
 		"no algorithm":          {ed.path, "ALGORITHM:path"},
 		"no file":               {"EdDSA:" + filepath.Join(t.TempDir(), "nothing"), "no such file"},
-		"not PEM":               {"EdDSA:" + file(t, []byte("hello")), "no PEM block"},
-		"too large":             {"EdDSA:" + file(t, make([]byte, token.MaxKeySet+1)), "the limit is"},
+		"not PEM":               {"EdDSA:" + tempfile.Write(t, "key", []byte("hello")), "no PEM block"},
+		"too large":             {"EdDSA:" + tempfile.Write(t, "key", make([]byte, token.MaxKeySet+1)), "the limit is"},
 	} {
 		cfg := Default()
 		cfg.Keys = []string{c.key}
@@ -83,7 +84,7 @@ func TestConfigurationIsLoadedByFlagsAndFile(t *testing.T) {
 func TestKeySetFile(t *testing.T) {
 	h, e := newKeyPair(t, token.HS256), newKeyPair(t, token.EdDSA)
 	cfg := Default()
-	cfg.JWKSFile = file(t, keySet(t, map[string]keyPair{"h": h, "e": e}))
+	cfg.JWKSFile = tempfile.Write(t, "key", keySet(t, map[string]keyPair{"h": h, "e": e}))
 	v := verifier(t, cfg)
 	for id, p := range map[string]keyPair{"h": h, "e": e} {
 		if _, err := v.Verify(t.Context(), p.sign(t, claims(), id)); err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
@@ -330,7 +331,7 @@ func TestLargeKeySets(t *testing.T) {
 		{token.MaxKeys + 1, "0", ""},
 		{token.MaxKeys + 1, fmt.Sprint(token.MaxKeys), "the issuer has no key"},
 	} {
-		v := verifier(t, Config{Issuer: Issuer{JWKSFile: file(t, set(c.keys))}})
+		v := verifier(t, Config{Issuer: Issuer{JWKSFile: tempfile.Write(t, "key", set(c.keys))}})
 		_, err := v.Verify(t.Context(), k.sign(t, claims(), c.id))
 		if c.problem == "" && err != nil || c.problem != "" && (err == nil || !strings.Contains(err.Error(), c.problem)) {
 			t.Errorf("key %q of %d: %v, want %q", c.id, c.keys, err, c.problem)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
@@ -43,7 +44,7 @@ func TestOnlyAKeySetWithdrawsKeys(t *testing.T) {
 	} {
 		k := newKeyPair(t, token.EdDSA)
 		set := keySet(t, map[string]keyPair{"k": k})
-		p, path := newProvider(t, serve(set)), file(t, set)
+		p, path := newProvider(t, serve(set)), tempfile.Write(t, "key", set)
 		v := verifier(t, Config{Issuers: []Issuer{{Issuer: "https://issuer-0", JWKSURL: p.URL}, {Issuer: "https://issuer-1", JWKSFile: path}}})
 		if _, err := v.Verify(t.Context(), k.by(t, 0, "k")); err != nil {
 			t.Fatal(err)
@@ -65,7 +66,7 @@ func TestOnlyAKeySetWithdrawsKeys(t *testing.T) {
 func TestAllKeysOfAnIssuerAreTried(t *testing.T) {
 	first, second, fetched := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
 	v := verifier(t, Config{Issuer: Issuer{
-		Keys:    []string{"EdDSA:" + file(t, slices.Concat(first.public, second.public))},
+		Keys:    []string{"EdDSA:" + tempfile.Write(t, "key", slices.Concat(first.public, second.public))},
 		JWKSURL: newProvider(t, serve(keySet(t, map[string]keyPair{"k": fetched}))).URL,
 	}})
 	for name, k := range map[string]keyPair{"first in the file": first, "second in the file": second, "at the URL": fetched} {
@@ -94,7 +95,7 @@ func TestUnusableKeySetIsExplained(t *testing.T) {
 				t.Errorf("%s: got %v, want %v with %q", c.response, err, c.code, c.want)
 			}
 		}
-		if _, err := New(Config{Issuer: Issuer{JWKSFile: file(t, []byte(c.response))}}, discard); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := New(Config{Issuer: Issuer{JWKSFile: tempfile.Write(t, "key", []byte(c.response))}}, discard); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s in a file: got %v, want %q", c.response, err, c.want)
 		}
 	}
@@ -102,7 +103,7 @@ func TestUnusableKeySetIsExplained(t *testing.T) {
 
 func TestClaimsKnowWhenTheirKeyIsRemoved(t *testing.T) {
 	old, kept, stranger := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
-	path := file(t, slices.Concat(old.public, kept.public))
+	path := tempfile.Write(t, "key", slices.Concat(old.public, kept.public))
 	v := verifier(t, Config{Issuer: Issuer{Keys: []string{"EdDSA:" + path}}})
 	var verified []*Claims
 	for _, k := range []keyPair{old, kept} {

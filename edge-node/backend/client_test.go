@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -21,21 +20,13 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/peer/outbound/outboundtest"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 var secretText = secretOf("s")
 
 func secretOf(letter string) string {
 	return "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32)))
-}
-
-func secretFile(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "check.secret")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 func newClient(t *testing.T, address, secrets string) *Client {
@@ -49,7 +40,7 @@ func newClientIn(t *testing.T, network *outbound.Network, address, secrets strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := NewClient("test", u, secretFile(t, secrets), 4, `{"ok":true}`, network)
+	c, err := NewClient("test", u, tempfile.Write(t, "check.secret", secrets), 4, `{"ok":true}`, network)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +193,7 @@ func TestSecretFiles(t *testing.T) {
 		"whsec_AAAA":                "has 3 bytes",
 		strings.Repeat("\n", 1<<20): "the limit is 4096 bytes",
 	} {
-		if _, err := readSecrets(secretFile(t, text)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "openssl") {
+		if _, err := readSecrets(tempfile.Write(t, "check.secret", text)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "openssl") {
 			t.Errorf("%.20q: %v, want %q", text, err, want)
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // signer is a private key, and the file with its public key.
@@ -37,16 +36,7 @@ func newSigner(t testing.TB, seed byte) signer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return signer{t, key, tempFile(t, string(text))}
-}
-
-func tempFile(t testing.TB, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return signer{t, key, tempfile.Write(t, "file", string(text))}
 }
 
 // world is a Source whose content tests can change.

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -19,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 var secretText = "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
@@ -97,24 +96,6 @@ func TestHookRequestBody(t *testing.T) {
 	}
 }
 
-// A logBuffer is written by calls and read by the test.
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *logBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.String()
-}
-
 // Invalid responses over HTTP count as no response. The log says once what to do.
 func TestWrongResponsesOverHTTP(t *testing.T) {
 	var elsewhere atomic.Bool
@@ -147,7 +128,7 @@ func TestWrongResponsesOverHTTP(t *testing.T) {
 			}))
 			defer server.Close()
 			h := newHook(t, server.URL+"/?password=secret")
-			var log logBuffer
+			var log await.Buffer
 			h.log = slog.New(slog.NewTextHandler(&log, nil))
 			for range breakAfter - 1 {
 				if a := callHook(t, h, "x"); a.ok || !a.requested {

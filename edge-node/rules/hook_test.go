@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // As in package backend.
@@ -96,7 +97,7 @@ func newHook(t *testing.T, address string, change ...func(*HookConfig)) *Hook {
 	cfg := Default().Hook
 	cfg.Address, cfg.Deadline = address, maxDeadline // tests of slow services have their own
 	if strings.Contains(address, "://") {
-		cfg.Secret = tempFile(t, secretText)
+		cfg.Secret = tempfile.Write(t, "file", secretText)
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -295,7 +296,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		t.Error(err)
 	}
 	for name, content := range map[string]string{"not PEM": "key", "private": "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n", "cut": "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"} {
-		if _, err := readKeys([]string{tempFile(t, content)}); err == nil {
+		if _, err := readKeys([]string{tempfile.Write(t, "file", content)}); err == nil {
 			t.Errorf("%s was accepted as a key", name)
 		}
 	}

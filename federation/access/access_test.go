@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
@@ -51,17 +51,7 @@ func newSigner(t *testing.T, algorithm string) signer {
 	if public == nil {
 		public = private
 	}
-	return signer{algorithm, key, string(public), written(t, public)}
-}
-
-// written returns the path of a new file with this content.
-func written(t *testing.T, content []byte) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return signer{algorithm, key, string(public), tempfile.Write(t, "file", public)}
 }
 
 func (s signer) config() keys.Issuer {
@@ -145,7 +135,7 @@ func TestKeySetsAsProvidersPublishThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := verifier(t, keys.Issuer{JWKSFile: written(t, text)}).Verify(t.Context(), s.sign(t, "39", nil)); err != nil {
+	if _, err := verifier(t, keys.Issuer{JWKSFile: tempfile.Write(t, "file", text)}).Verify(t.Context(), s.sign(t, "39", nil)); err != nil {
 		t.Error(err)
 	}
 }
@@ -234,7 +224,7 @@ func keySet(t *testing.T, s signer, id string) []byte {
 
 func TestKeysOfAFileWithASet(t *testing.T) {
 	s := newSigner(t, token.ES256)
-	v := verifier(t, keys.Issuer{JWKSFile: written(t, keySet(t, s, "k1"))})
+	v := verifier(t, keys.Issuer{JWKSFile: tempfile.Write(t, "file", keySet(t, s, "k1"))})
 	if _, err := v.Verify(t.Context(), s.sign(t, "k1", nil)); err != nil {
 		t.Error(err)
 	}

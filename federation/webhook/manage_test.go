@@ -11,20 +11,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func newService(t *testing.T, cfg Config, core *fakeCore) (*Service, error) {
 	t.Helper()
 	return New(cfg, core, core, core, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-}
-
-func secretFile(t *testing.T, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "webhooks.secret")
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 func TestBadSecretFiles(t *testing.T) {
@@ -34,7 +26,7 @@ func TestBadSecretFiles(t *testing.T) {
 		strings.Repeat("a", 64):   "32 random bytes",
 		strings.Repeat("a", 5000): "is not a file of",
 	} {
-		if _, err := newService(t, Config{Secret: secretFile(t, content)}, newFakeCore()); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), MakeSecret) {
+		if _, err := newService(t, Config{Secret: tempfile.Write(t, "webhooks.secret", content)}, newFakeCore()); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), MakeSecret) {
 			t.Errorf("%.10q: %v", content, err)
 		}
 	}
@@ -49,7 +41,7 @@ func TestKeysDeriveFromSecret(t *testing.T) {
 	core := newFakeCore()
 	seen := map[string]string{}
 	for _, content := range []string{testSecret, testSecret + "\n", "another" + testSecret} {
-		s, err := newService(t, Config{Secret: secretFile(t, content)}, core)
+		s, err := newService(t, Config{Secret: tempfile.Write(t, "webhooks.secret", content)}, core)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +71,7 @@ func TestPutRejectsInvalidWebhooks(t *testing.T) {
 	if _, err := none.Put(t.Context(), "shop", Change{URL: "https://example.com"}); err == nil || !strings.Contains(err.Error(), MakeSecret) {
 		t.Errorf("without a secret: %v", err)
 	}
-	s, err := newService(t, Config{Secret: secretFile(t, testSecret)}, core)
+	s, err := newService(t, Config{Secret: tempfile.Write(t, "webhooks.secret", testSecret)}, core)
 	if err != nil {
 		t.Fatal(err)
 	}

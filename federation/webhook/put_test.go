@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func headers(namesAndValues ...string) (list []service.WebhookHeader) {
@@ -64,7 +65,7 @@ func TestSecretsAreHiddenAndKept(t *testing.T) {
 }
 
 func TestSettingsOfAnOlderCluster(t *testing.T) {
-	s, err := newService(t, Config{Secret: secretFile(t, testSecret)}, newFakeCore())
+	s, err := newService(t, Config{Secret: tempfile.Write(t, "webhooks.secret", testSecret)}, newFakeCore())
 	if err != nil {
 		t.Fatal(err)
 	}

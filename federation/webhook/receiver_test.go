@@ -20,6 +20,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -151,7 +152,7 @@ func process(t *testing.T, core *fakeCore, n *network) (s *Service, stop func())
 
 func processWith(t *testing.T, cfg Config, core *fakeCore, n *network) (s *Service, stop func()) {
 	t.Helper()
-	cfg.Secret = secretFile(t, testSecret)
+	cfg.Secret = tempfile.Write(t, "webhooks.secret", testSecret)
 	s, err := newService(t, cfg, core)
 	if err != nil {
 		t.Fatal(err)

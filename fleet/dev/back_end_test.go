@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -99,7 +100,7 @@ func (a application) operate(c *cli.Command, args ...string) string {
 }
 
 func (a application) filters(action string) {
-	a.operate(filtercmd.Command(), "push", written(a.T, "%list 1\n%name test\nrutabaga\taction="+action+"\n"), "--set", "test")
+	a.operate(filtercmd.Command(), "push", tempfile.Write(a.T, "words.txt", "%list 1\n%name test\nrutabaga\taction="+action+"\n"), "--set", "test")
 }
 
 func TestBackEndOnTwoRegions(t *testing.T) {
@@ -154,7 +155,7 @@ func testRetries(a application) {
 		a.filters(action)
 		recognised(bob, refusal)
 	}
-	a.operate(roomcmd.Command(), "policy", "set", written(a.T, "policies: [{pattern: retry, message_bytes: 5}]"))
+	a.operate(roomcmd.Command(), "policy", "set", tempfile.Write(a.T, "policies.yaml", "policies: [{pattern: retry, message_bytes: 5}]"))
 	recognised(bob, "too_large")
 	a.post(1, a.sign("eve", false), path, "{"+message+"}", "forbidden")
 	a.post(1, a.sign("eve", false), path, `{"as":"bob",`+message+"}", "forbidden")

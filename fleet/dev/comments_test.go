@@ -9,12 +9,13 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // testComments shows that a position passes through what other rooms have: keys, the filter, the review queue and pushes.
 func testComments(a application) {
 	const room, post, history = "video:film", "POST /rooms/video:film/messages", "GET /rooms/video:film/messages"
-	a.operate(roomcmd.Command(), "policy", "set", written(a.T, `policies: [{pattern: "video:*", track: "on"}]`))
+	a.operate(roomcmd.Command(), "policy", "set", tempfile.Write(a.T, "policies.yaml", `policies: [{pattern: "video:*", track: "on"}]`))
 	for edge := range 2 {
 		await.True(a, "the edge has the policy", func() bool {
 			return a.once(edge, a.shop, http.MethodPost, "/rooms/video:film/comments", `{"comments":[]}`).Name == ""

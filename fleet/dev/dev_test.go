@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -22,29 +21,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // A running is "barrage dev" in the background of a test.
 type running struct {
-	stop func()
-
-	mu  sync.Mutex // guards out
-	out bytes.Buffer
-}
-
-func (r *running) Write(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.out.Write(p)
-}
-
-func (r *running) output() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.out.String()
+	stop   func()
+	output func() string
 }
 
 // launch starts it on free ports, and returns after the greeting.
@@ -59,32 +46,10 @@ func launchWith(t *testing.T, args []string) *running {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &running{}
-	ended := make(chan error, 1)
-	go func() {
-		ended <- Command().Run(ctx, args, r, io.Discard)
-	}()
-	r.stop = sync.OnceFunc(func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Errorf("barrage dev ended with %v", err)
-		}
+	stdout, stop := await.Start(t, "Ctrl-C", func(ctx context.Context, stdout io.Writer) error {
+		return Command().Run(ctx, args, stdout, io.Discard)
 	})
-	t.Cleanup(r.stop)
-	deadline := time.Now().Add(readyTimeout)
-	for !strings.Contains(r.output(), "Ctrl-C") {
-		select {
-		case err := <-ended:
-			ended <- nil // for stop, which waits for it
-			t.Fatalf("barrage dev: %v\n%s", err, r.output())
-		case <-time.After(10 * time.Millisecond):
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("not up in %s: %s", readyTimeout, r.output())
-		}
-	}
-	return r
+	return &running{stop: stop, output: stdout.String}
 }
 
 var pageURL = regexp.MustCompile(`(?m)http://([0-9.:]+)/(?:\s|$)`)
@@ -276,8 +241,8 @@ func TestConfigErrorNamesFlag(t *testing.T) {
 		{"--regions", "eu,eu"},
 		{"--delay", "1h"},
 		{"--regions", "eu,us", "--http", "0.0.0.0:0"},
-		{"--access-token-file", written(t, "short")},
-		{"--access-token-file", written(t, "with a space")},
+		{"--access-token-file", tempfile.Write(t, "secret", "short")},
+		{"--access-token-file", tempfile.Write(t, "secret", "with a space")},
 	} {
 		err := Command().Run(t.Context(), args, io.Discard, io.Discard)
 		if _, ok := errors.AsType[*ops.UsageError](err); !ok || !strings.Contains(err.Error(), strings.TrimSuffix(args[0], "-file")) {

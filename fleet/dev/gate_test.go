@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // request is send without a body. It leaves out the header of the response.
@@ -55,15 +55,6 @@ func send(t *testing.T, method, address, body string, header ...string) (int, ht
 	return res.StatusCode, res.Header, string(b)
 }
 
-func written(t *testing.T, text string) (path string) {
-	t.Helper()
-	path = filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func visitor(t *testing.T, host, token string) (*client.Client, error) {
 	t.Helper()
 	c, err := client.Dial(t.Context(), client.Config{
@@ -80,7 +71,7 @@ var accessInAddress = regexp.MustCompile(`http://([0-9.:]+)/#token=(\S+)`)
 
 func TestGateRequiresAccessURL(t *testing.T) {
 	const access = "open-sesame-42"
-	dev := launch(t, "--access-token-file", written(t, access))
+	dev := launch(t, "--access-token-file", tempfile.Write(t, "secret", access))
 	found := accessInAddress.FindStringSubmatch(dev.output())
 	if found == nil || found[2] != access || strings.Contains(dev.output(), "Anybody") {
 		t.Fatalf("the greeting:\n%s", dev.output())
@@ -258,7 +249,7 @@ func TestCustomChecksCanBeTried(t *testing.T) {
 		_, _ = fmt.Fprintf(w, `{"allow":%t,"reason":"buy a ticket"}`, !strings.Contains(string(question), `"eve"`))
 	}))
 	defer service.Close()
-	secret := written(t, "whsec_"+strings.Repeat("c2Vj", 11))
+	secret := tempfile.Write(t, "secret", "whsec_"+strings.Repeat("c2Vj", 11))
 	dev := launch(t, "--admission-address", service.URL, "--admission-secret", secret, "--hook-address", service.URL+"/hook", "--hook-secret", secret, "--hook-deadline", "2s")
 	host := dev.hosts()[0]
 	publish := func(user string) string {
@@ -267,7 +258,7 @@ func TestCustomChecksCanBeTried(t *testing.T) {
 		return response
 	}
 	await.True(t, "the admission service to refuse eve", func() bool { return strings.Contains(publish("eve"), "buy a ticket") })
-	set := append([]string{"policy", "set", written(t, `policies: [{pattern: "*", hook: open}]`)}, dev.shell(t).flags...)
+	set := append([]string{"policy", "set", tempfile.Write(t, "policies.yaml", `policies: [{pattern: "*", hook: open}]`)}, dev.shell(t).flags...)
 	if err := room.Command().Run(t.Context(), set, io.Discard, io.Discard); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // requestAs sends a request as a browser would if the name in host resolved to the server.
@@ -29,7 +31,7 @@ func TestUnknownHostIsRefusedOnEveryRoute(t *testing.T) {
 }
 
 func TestAccessTokenAllowsAnyHost(t *testing.T) {
-	dev := launch(t, "--access-token-file", written(t, "open-sesame-42"))
+	dev := launch(t, "--access-token-file", tempfile.Write(t, "secret", "open-sesame-42"))
 	address := accessInAddress.FindStringSubmatch(dev.output())[1]
 
 	if status, body := requestAs(t, "tunnel.example", address, "/dev/info"); status != http.StatusOK {

@@ -24,6 +24,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/comments"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -43,7 +44,7 @@ func TestCommentsMoveInAndOut(t *testing.T) {
 	}
 	a := application{T: t, dev: dev, key: keys.key}
 	a.shop = a.sign("shop", false, token.Grant{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()})
-	a.operate(filtercmd.Command(), "push", written(t, "%list 1\n%name test\nrutabaga\taction=block\nturnip\taction=mask\nparsnip\taction=shadow\n"), "--set", "test")
+	a.operate(filtercmd.Command(), "push", tempfile.Write(t, "words.txt", "%list 1\n%name test\nrutabaga\taction=block\nturnip\taction=mask\nparsnip\taction=shadow\n"), "--set", "test")
 	importer{application: a}.quota(3)
 	await.True(t, "the edge has the word list", func() bool {
 		return a.once(0, a.shop, http.MethodPost, "/rooms/lobby/messages", `{"text":"rutabaga"}`).Name == "blocked"
@@ -63,7 +64,7 @@ func TestCommentsMoveInAndOut(t *testing.T) {
 
 // quota sets the policies, with this quota for the track small.
 func (i importer) quota(messages int) {
-	i.operate(room.Command(), "policy", "set", written(i.T, fmt.Sprintf(`policies:
+	i.operate(room.Command(), "policy", "set", tempfile.Write(i.T, "policies.yaml", fmt.Sprintf(`policies:
   - {pattern: "video:*", track: "on"}
   - {pattern: small, track: "on", quota_messages: %d}
   - {pattern: "live:long", retain_messages: 10000, publish_rate: 100000, publish_burst: 100000}
@@ -218,7 +219,7 @@ func testImportFaults(i importer) {
 }
 
 func testImportRefusals(i importer) {
-	huge := written(i.T, "")
+	huge := tempfile.Write(i.T, "huge", "")
 	if err := os.Truncate(huge, comments.MaxFile+1); err != nil {
 		i.Fatal(err)
 	}

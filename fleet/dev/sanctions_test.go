@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // These are parts of TestBackEndOnTwoRegions.
@@ -147,7 +148,7 @@ func testBannedModerators(a application) {
 // The room's burst is enough for the messages that are stored, and is hardly refilled.
 func testSpamWave(a application) {
 	const path, spammers = "/rooms/wave/messages", 5
-	a.operate(roomcmd.Command(), "policy", "set", written(a.T, fmt.Sprintf("policies: [{pattern: 'wave*', publish_rate: 1, publish_burst: %d, message_bytes: 100}]", 2*spammers)))
+	a.operate(roomcmd.Command(), "policy", "set", tempfile.Write(a.T, "policies.yaml", fmt.Sprintf("policies: [{pattern: 'wave*', publish_rate: 1, publish_burst: %d, message_bytes: 100}]", 2*spammers)))
 	// In another room: until the edge has the policy, this message is stored, and takes from the burst.
 	await.True(a, "the edge has the policy", func() bool {
 		return a.call(0, a.shop, http.MethodPost, "/rooms/wave-probe/messages", `{"text":"`+strings.Repeat("x", 101)+`"}`).Name == "too_large"

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -45,7 +46,7 @@ func TestTrackMovesToAnotherRegionWithItsComments(t *testing.T) {
 	})
 
 	i.operate(placement.Command(), "show", "ap", "--wait", "--timeout", "1m")
-	i.operate(room.Command(), "policy", "set", written(t, `policies:
+	i.operate(room.Command(), "policy", "set", tempfile.Write(t, "policies.yaml", `policies:
   - {pattern: "video:*", track: public, placement: ap}
   - {pattern: "ap-*", placement: ap}
   - {pattern: "eu-*", placement: eu}

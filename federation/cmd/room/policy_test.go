@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -43,19 +44,10 @@ func (k *keeper) SetPolicies(_ context.Context, req *rpc.PutPolicies) (*rpc.Cont
 	return &rpc.ControlResult{Version: k.table.GetVersion()}, nil
 }
 
-func file(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "policies.yaml")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func TestPoliciesAreSetAndShownAsTheSameFile(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 4}, level: rpc.LevelSettings}
 	flags := operatortest.Serve(t, k)
-	out, err := run(t, flags, "policy", "set", file(t, `
+	out, err := run(t, flags, "policy", "set", tempfile.Write(t, "policies.yaml", `
 policies:
   - pattern: "live:*"
     retain_messages: 5000
@@ -104,7 +96,7 @@ policies:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := run(t, flags, "policy", "set", file(t, shown)); err != nil {
+	if out, err := run(t, flags, "policy", "set", tempfile.Write(t, "policies.yaml", shown)); err != nil {
 		t.Fatalf("what was shown cannot be set: %v: %s\n%s", err, out, shown)
 	}
 	set = &rpc.Policies{Version: 6, Policies: set.GetPolicies()}
@@ -118,7 +110,7 @@ func TestPoliciesThatTheLevelWouldIgnoreAreRefused(t *testing.T) {
 	flags := operatortest.Serve(t, k)
 	for _, field := range []string{"reserved_kinds: [paid]", "retract_own: true", "spam: [{rule: links}]", "raid: [{rule: links}]"} {
 		name, _, _ := strings.Cut(field, ":")
-		_, err := run(t, flags, "policy", "set", file(t, "policies:\n  - pattern: x\n    "+field))
+		_, err := run(t, flags, "policy", "set", tempfile.Write(t, "policies.yaml", "policies:\n  - pattern: x\n    "+field))
 		if err == nil || !strings.Contains(err.Error(), name+" needs level 3 of the cluster, which uses level 2") || k.table.GetVersion() != 0 {
 			t.Errorf("%s: got %v, version %d", field, err, k.table.GetVersion())
 		}
@@ -126,7 +118,7 @@ func TestPoliciesThatTheLevelWouldIgnoreAreRefused(t *testing.T) {
 }
 
 func TestSettingPoliciesPrintsJSON(t *testing.T) {
-	out, err := run(t, operatortest.Serve(t, &keeper{}), "policy", "set", file(t, "policies: []\n"), "-o", "json")
+	out, err := run(t, operatortest.Serve(t, &keeper{}), "policy", "set", tempfile.Write(t, "policies.yaml", "policies: []\n"), "-o", "json")
 	if err != nil || strings.Join(strings.Fields(out), "") != `{"count":0,"version":1}` {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -134,7 +126,7 @@ func TestSettingPoliciesPrintsJSON(t *testing.T) {
 
 func TestPolicySetDetectsConcurrentChange(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 4}}
-	_, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "version: 3\npolicies: []\n"))
+	_, err := run(t, operatortest.Serve(t, k), "policy", "set", tempfile.Write(t, "policies.yaml", "version: 3\npolicies: []\n"))
 	if err == nil || !strings.Contains(err.Error(), "another user") || k.table.GetVersion() != 4 {
 		t.Errorf("got %v, version %d", err, k.table.GetVersion())
 	}
@@ -147,10 +139,10 @@ func TestPolicyVersionZeroIsAcceptedOnce(t *testing.T) {
 	if err != nil || !strings.Contains(shown, "version: 0\n") {
 		t.Fatalf("%v: %s", err, shown)
 	}
-	if out, err := run(t, flags, "policy", "set", file(t, shown)); err != nil {
+	if out, err := run(t, flags, "policy", "set", tempfile.Write(t, "policies.yaml", shown)); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	_, err = run(t, flags, "policy", "set", file(t, shown))
+	_, err = run(t, flags, "policy", "set", tempfile.Write(t, "policies.yaml", shown))
 	if err == nil || !strings.Contains(err.Error(), "another user") || k.table.GetVersion() != 1 {
 		t.Errorf("got %v, version %d", err, k.table.GetVersion())
 	}
@@ -158,7 +150,7 @@ func TestPolicyVersionZeroIsAcceptedOnce(t *testing.T) {
 
 func TestPolicySetAcceptsEmptyList(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 3, Policies: []*rpc.Policy{{Pattern: "*"}}}}
-	if out, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "policies: []\n")); err != nil || len(k.table.GetPolicies()) != 0 {
+	if out, err := run(t, operatortest.Serve(t, k), "policy", "set", tempfile.Write(t, "policies.yaml", "policies: []\n")); err != nil || len(k.table.GetPolicies()) != 0 {
 		t.Errorf("%v: %s", err, out)
 	}
 }
@@ -177,7 +169,7 @@ func TestBadPolicyFiles(t *testing.T) {
 		"policies:\n  - user_rate: 5\n":                     "pattern must not be empty",
 		"policies:\n  - pattern: x\n    role: king":         "role \"king\": use one of [member muted]",
 	} {
-		_, err := run(t, flags, "policy", "set", file(t, text))
+		_, err := run(t, flags, "policy", "set", tempfile.Write(t, "policies.yaml", text))
 		if _, ok := errors.AsType[*ops.UsageError](err); !ok || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
@@ -199,7 +191,7 @@ func TestBadPolicyFiles(t *testing.T) {
 func TestApplyKeepsOtherPolicies(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 4, Policies: []*rpc.Policy{{Pattern: "video:*"}}}}
 
-	out, err := run(t, operatortest.Serve(t, k), "policy", "apply", file(t, "policies: [{pattern: 'live:*'}]"))
+	out, err := run(t, operatortest.Serve(t, k), "policy", "apply", tempfile.Write(t, "policies.yaml", "policies: [{pattern: 'live:*'}]"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@
 package adminapi_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,24 +33,6 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// processOutput contains the output of a process so far.
-type processOutput struct {
-	mu  sync.Mutex // guards the field below
-	out bytes.Buffer
-}
-
-func (s *processOutput) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.out.Write(p)
-}
-
-func (s *processOutput) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.out.String()
-}
-
 // startRegions runs the core nodes and edges of three regions in dir, and returns the
 // function that stops them.
 func startRegions(t *testing.T, dir string) (stop func()) {
@@ -65,25 +46,7 @@ func startDev(t *testing.T, dir string) (printed string, stop func()) {
 	t.Helper()
 	cfg := dev.Default()
 	cfg.Data, cfg.HTTP, cfg.TCP, cfg.Regions = dir, "127.0.0.1:0", "127.0.0.1:0", []string{"eu", "us", "ap"}
-	ctx, cancel := context.WithCancel(context.Background())
-	greeting, ended := &processOutput{}, make(chan error, 1)
-	go func() { ended <- dev.Run(ctx, cfg, greeting, io.Discard) }()
-	stop = sync.OnceFunc(func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Errorf("the regions ended with %v", err)
-		}
-	})
-	t.Cleanup(stop)
-	await.True(t, "three regions", func() bool {
-		select {
-		case err := <-ended:
-			ended <- err
-			t.Fatalf("the regions do not start: %v", err)
-		default:
-		}
-		return strings.Contains(greeting.String(), "Ctrl-C")
-	})
+	greeting, stop := await.Start(t, "Ctrl-C", func(ctx context.Context, stdout io.Writer) error { return dev.Run(ctx, cfg, stdout, io.Discard) })
 	return greeting.String(), stop
 }
 

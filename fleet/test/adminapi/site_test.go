@@ -26,10 +26,10 @@ import (
 type channel struct {
 	*office
 	ann      *client.Client
-	operator []string      // flags of barrage room
-	edge     string        // URL of a server API
-	backEnd  string        // its token
-	events   processOutput // the bodies that a webhook has received
+	operator []string     // flags of barrage room
+	edge     string       // URL of a server API
+	backEnd  string       // its token
+	events   await.Buffer // the bodies that a webhook has received
 }
 
 const channelPath = "/v1/rooms/live:1"

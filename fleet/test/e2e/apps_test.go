@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 const appsDir = "apps"
@@ -44,7 +45,7 @@ func TestMetroAndHermes(t *testing.T) {
 		t.Skip("needs Hermes, whose npm package has no build for this CPU")
 	}
 	need.NPM(t, appsDir)
-	script(t, node, "--no-warnings", "--experimental-websocket", file(t, "metro.mjs", compileTypeScript(t, "metro.ts")),
+	script(t, node, "--no-warnings", "--experimental-websocket", tempfile.Write(t, "metro.mjs", compileTypeScript(t, "metro.ts")),
 		"../"+appsDir, t.TempDir(), startDev(t).endpoint(0))
 }
 
@@ -87,7 +88,7 @@ func TestFirefox(t *testing.T) {
 	site := httptest.NewServer(mux)
 	defer site.Close()
 
-	profile := filepath.Dir(file(t, "user.js", fmt.Sprintf(firefoxPrefs, netip.MustParseAddrPort(site.Listener.Addr().String()).Port())))
+	profile := filepath.Dir(tempfile.Write(t, "user.js", fmt.Sprintf(firefoxPrefs, netip.MustParseAddrPort(site.Listener.Addr().String()).Port())))
 	var output strings.Builder
 	cmd := exec.CommandContext(t.Context(), firefox, "--headless", "--no-remote", "--profile", profile, site.URL+"/chat")
 	cmd.Env = append(os.Environ(), "HOME="+profile, "MOZ_CRASHREPORTER_DISABLE=1")

@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // hookName names the webhook, and its receiver in the history.
@@ -38,14 +39,14 @@ func startHookReader(t *testing.T, c *rig.Cluster) *hookReader {
 	t.Helper()
 	h, o := &hookReader{heads: map[string]uint64{}}, c.CLI(t, 0)
 	o.AwaitLevel(t, 2)
-	secret := file(t, "webhooks.secret", hex.EncodeToString([]byte(rand.Text() + rand.Text())[:32]))
+	secret := tempfile.Write(t, "webhooks.secret", hex.EncodeToString([]byte(rand.Text() + rand.Text())[:32]))
 	var api string
 	for _, name := range []string{"f1", "f2"} {
 		var office *rig.Process
 		office, api = rig.StartFederation(t, name, c.Addresses, c.FederationDir, c.PublicKeyFile, "--webhooks-secret", secret, "--webhooks-loopback")
 		h.offices = append(h.offices, office)
 	}
-	pass, address := file(t, "token", o.RunLocal(t, "token", "sign", "--key", c.KeyFile, "--user", "olga", "--admin", "admin")), rig.FreeAddress(t)
+	pass, address := tempfile.Write(t, "token", o.RunLocal(t, "token", "sign", "--key", c.KeyFile, "--user", "olga", "--admin", "admin")), rig.FreeAddress(t)
 	shown := o.RunLocal(t, "webhook", "set", hookName, "http://"+address+"/", "--events", "message.published,member.joined,member.left", "--api", "http://"+api, "--token-file", pass)
 	h.receiver = rig.NewProcess(t, "receiver", o.Program, "", "webhook", "listen", "--json", "--listen", address, "--key", regexp.MustCompile(`whpk_\S+`).FindString(shown))
 	h.receiver.Start(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func TestBackupGuide(t *testing.T) {
@@ -22,7 +23,7 @@ func TestBackupGuide(t *testing.T) {
 	c := rig.StartCluster(t, rig.ClusterOptions{Shards: 2})
 	o := c.CLI(t, 0)
 
-	o.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:
+	o.Run(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", `policies:
   - {pattern: "archive-*", keep: forever, moderators: [mia]}
   - {pattern: "*", retain_messages: 1000000, retain_bytes: 1073741824, retain_age_ms: 604800000}
 `))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // chatTime bounds all scenarios in one browser, on a busy machine.
@@ -31,7 +32,7 @@ func TestChatElementInFirefox(t *testing.T) {
 func compileChatTest(t *testing.T) string {
 	t.Helper()
 	need.NPM(t, webDir)
-	path := file(t, "chat.mjs", compileTypeScript(t, "../"+webDir+"/chat/main.ts"))
+	path := tempfile.Write(t, "chat.mjs", compileTypeScript(t, "../"+webDir+"/chat/main.ts"))
 
 	modules, err := filepath.Abs(filepath.Join(webDir, "node_modules"))
 	succeed(t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // TestExternalChecks lets real edges call the hooks in docs/examples/moderation-hook, one each.
@@ -22,7 +23,7 @@ func TestExternalChecks(t *testing.T) {
 	// The edges are restarted below, so they have this policy before their first client comes.
 	g.SetPolicies(t, &rpc.Policy{Pattern: "*", Hook: "closed"})
 	secret := "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
-	secretPath := file(t, "check.secret", secret+"\n")
+	secretPath := tempfile.Write(t, "check.secret", secret+"\n")
 	addresses := []string{rig.FreeAddress(t), rig.FreeAddress(t)}
 	checks := []struct {
 		file string

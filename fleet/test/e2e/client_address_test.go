@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -41,7 +42,7 @@ func haproxyFor(t *testing.T, client, to, settings string) string {
 	t.Helper()
 	// The test waits for a second port. A connection to the first would be passed on, and count as one of the client.
 	address, ready := rig.FreeAddress(t), rig.FreeAddress(t)
-	conf := file(t, "haproxy.cfg", fmt.Sprintf(`global
+	conf := tempfile.Write(t, "haproxy.cfg", fmt.Sprintf(`global
   maxconn 100
 listen clients
   bind %s
@@ -68,7 +69,7 @@ func startNginxStream(t *testing.T, to string) string {
 	if _, err := os.Stat(module); err != nil {
 		t.Skip("needs nginx's stream module: ", err)
 	}
-	conf := file(t, "nginx.conf", fmt.Sprintf(`load_module %s; daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
+	conf := tempfile.Write(t, "nginx.conf", fmt.Sprintf(`load_module %s; daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
 stream { server { listen %s proxy_protocol; set_real_ip_from 127.0.0.1; proxy_pass %s; proxy_protocol on; } }`, module, address, to))
 	rig.NewProcess(t, "nginx", nginx, "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").Start(t)
 	return awaitPort(t, address)

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // The tests of this file drive the console with Chromium. With BARRAGE_CONSOLE_SCREENSHOTS they also
@@ -92,7 +93,7 @@ func TestConsoleForModerators(t *testing.T) {
 	}
 	const secret = "a secret: with +/% in it"
 	oidc := []string{
-		"--oidc-issuer", "https://" + provider, "--oidc-client-id", "console", "--oidc-client-secret-file", file(t, "secret", secret+"\n"),
+		"--oidc-issuer", "https://" + provider, "--oidc-client-id", "console", "--oidc-client-secret-file", tempfile.Write(t, "secret", secret+"\n"),
 		"--oidc-ca", filepath.Join(secure, pki.FileCA), "--oidc-scopes", "profile,email,groups", "--oidc-groups-claim", "access.groups",
 		"--oidc-roles-viewer", "staff", "--oidc-roles-moderator", "mods",
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // A dev is a running "barrage dev".
@@ -58,7 +59,7 @@ func startDevWithEnv(t *testing.T, env []string, args ...string) *dev {
 // every edge has the policy.
 func (d *dev) moderator(t *testing.T) {
 	t.Helper()
-	d.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:
+	d.operator.Run(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", `policies:
   - {pattern: "video:*", track: public}
   - {pattern: "*", moderators: [mia], publish_rate: 100000, publish_burst: 100000, user_rate: 100000, user_burst: 100000}
 `))

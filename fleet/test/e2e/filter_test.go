@@ -23,6 +23,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // probeInterval is the time between two messages of one prober.
@@ -259,12 +260,12 @@ func (d *dev) refusedRules(t *testing.T, blockedWord string) {
 	}
 	damaged := bytes.Clone(good)
 	damaged[len(damaged)/2] ^= 1
-	o.Refused(t, []string{"damaged"}, "filter", "push", file(t, "damaged.bundle", string(damaged)))
+	o.Refused(t, []string{"damaged"}, "filter", "push", tempfile.Write(t, "damaged.bundle", string(damaged)))
 	unsigned, err := bundle.Make(bundle.Manifest{Name: "default", Version: 91}, []*filter.List{{Name: "w", Entries: []filter.Entry{{Word: "innocent", Severity: 4, Action: filter.Block}}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Refused(t, []string{"not signed"}, "filter", "push", file(t, "unsigned.bundle", string(unsigned)))
+	o.Refused(t, []string{"not signed"}, "filter", "push", tempfile.Write(t, "unsigned.bundle", string(unsigned)))
 
 	// Bypass the command's own check, to show that edges check rules too.
 	for i, data := range [][]byte{damaged, unsigned} {

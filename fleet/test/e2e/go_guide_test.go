@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // TestGoGuide runs the program of docs/guide/go.md and the example bot against a dev server. The
@@ -28,7 +29,7 @@ func TestGoGuide(t *testing.T) {
 	}
 	d := startDev(t)
 	d.moderator(t)
-	goTool("run", file(t, "main.go", strings.ReplaceAll(guideFile(t, "guide/go.md", "main.go"), "localhost:8080", d.pages[0])))
+	goTool("run", tempfile.Write(t, "main.go", strings.ReplaceAll(guideFile(t, "guide/go.md", "main.go"), "localhost:8080", d.pages[0])))
 	mia := d.enter(t, 0, "mia", "lobby")
 	mia.post(t, "!ping")
 

@@ -10,13 +10,14 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // startHAProxy starts a proxy that closes connections after a silence of limit, and returns its address.
 func startHAProxy(t *testing.T, to string, limit time.Duration) string {
 	t.Helper()
 	address := rig.FreeAddress(t)
-	conf := file(t, "haproxy.cfg", fmt.Sprintf(`global
+	conf := tempfile.Write(t, "haproxy.cfg", fmt.Sprintf(`global
   maxconn 100
 listen edges
   mode http
@@ -41,7 +42,7 @@ func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 	old := releases[slices.IndexFunc(releases, func(r release) bool { return r.name == "0.2.0" })]
 	bundles := map[string]string{
 		"current": "../" + sdkDir + "/barrage.js", // the script runs in webDir
-		old.name:  file(t, "barrage.js", old.source(t, "protocol/js/barrage.js")),
+		old.name:  tempfile.Write(t, "barrage.js", old.source(t, "protocol/js/barrage.js")),
 	}
 	var all sync.WaitGroup // the pages only wait, so they run at once whatever -parallel is
 	defer all.Wait()

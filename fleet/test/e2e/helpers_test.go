@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -46,20 +46,10 @@ func wantText(t *testing.T, text string, wants ...string) {
 	}
 }
 
-// file writes a file for a command to read.
-func file(t *testing.T, name, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // wordList is a list of words that are all treated alike.
 func wordList(t *testing.T, action string, words ...string) string {
 	t.Helper()
-	return file(t, "words.txt", "%list 1\n%default severity=4 action="+action+"\n"+strings.Join(words, "\n")+"\n")
+	return tempfile.Write(t, "words.txt", "%list 1\n%default severity=4 action="+action+"\n"+strings.Join(words, "\n")+"\n")
 }
 
 func commandError(out string, err error) error {

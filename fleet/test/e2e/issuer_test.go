@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func TestBenchSignsForAnIssuerAndAnAudience(t *testing.T) {
@@ -20,7 +21,7 @@ func TestBenchSignsForAnIssuerAndAnAudience(t *testing.T) {
 	}
 	key := filepath.Join(t.TempDir(), "login")
 	run("token", "new-key", "--out", key+".pem")
-	c, _ := twoRegions(t, "--config", file(t, "edge.yaml", `auth: {issuers: [{issuer: login, audience: [chat], keys: ["EdDSA:`+key+`.pub.pem"]}]}`))
+	c, _ := twoRegions(t, "--config", tempfile.Write(t, "edge.yaml", `auth: {issuers: [{issuer: login, audience: [chat], keys: ["EdDSA:`+key+`.pub.pem"]}]}`))
 	rig.Launch(t, c.Edges[0])
 	run("bench", "soak", "--server", c.Endpoints[0], "--duration=1s", "--token-key", key+".pem", "--token-issuer=login", "--token-audience=chat")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // Filter verdicts and moderators' actions have the same effect in all three regions. The
@@ -57,7 +58,7 @@ func (v *viewer) reads(t *testing.T, last uint64, want ...string) {
 }
 
 func testVerdicts(t *testing.T, d *dev) {
-	words := file(t, "verdicts.txt", "%list 1\n%default severity=3\n"+
+	words := tempfile.Write(t, "verdicts.txt", "%list 1\n%default severity=3\n"+
 		"flagword\taction=flag\nmaskword\taction=mask\nshadowword\taction=shadow\nholdword\taction=hold\nblockword\taction=block\n")
 	d.operator.Run(t, "filter", "push", words, "--set", "verdicts", "--rooms", "quiet*")
 	const eu, us, ap = 0, 1, 2

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func TestPredictorStartErrorHasRemedy(t *testing.T) {
@@ -38,8 +39,8 @@ func TestPredictorStartErrorHasRemedy(t *testing.T) {
 		"two sources":       {[]string{source, "--demand-dns=edges:1"}, 2, "give one of prometheus, edges and dns"},
 		"mode":              {[]string{source, "--mode=on"}, 2, "use forecast-only or publish"},
 		"no such file":      {[]string{"--config", filepath.Join(dir, "none.yaml")}, 2, "none.yaml"},
-		"unknown key":       {[]string{"--config", file(t, "c.yaml", "demand:\n  promtheus: http://a\n")}, 2, ":2: demand.promtheus: unknown key; did you mean prometheus"},
-		"no YAML":           {[]string{"--config", file(t, "c.yaml", "{\n")}, 2, ".yaml"},
+		"unknown key":       {[]string{"--config", tempfile.Write(t, "c.yaml", "demand:\n  promtheus: http://a\n")}, 2, ":2: demand.promtheus: unknown key; did you mean prometheus"},
+		"no YAML":           {[]string{"--config", tempfile.Write(t, "c.yaml", "{\n")}, 2, ".yaml"},
 		"no certificates":   {[]string{source, "--ops-listen=127.0.0.1:0", "--demand-ca-file", filepath.Join(dir, "none.pem")}, 2, "ca_file"},
 		"the port is taken": {[]string{source, "--ops-listen", strings.TrimPrefix(taken.URL, "http://")}, 1, "address already in use"},
 	} {

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/certs"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 func TestProxySamplesPassAllClientTraffic(t *testing.T) {
@@ -51,7 +52,7 @@ func TestProxySamplesPassAllClientTraffic(t *testing.T) {
 		},
 		"caddy": func(t *testing.T, address, backend string) {
 			site := sample(t, "Caddyfile", backend, map[string]string{"chat.example.com {": "https://" + address + " {\nbind 127.0.0.1", "# tls": "tls"})
-			conf, home := file(t, "Caddyfile", "{\nadmin off\nauto_https off\n}\n"+site), t.TempDir()
+			conf, home := tempfile.Write(t, "Caddyfile", "{\nadmin off\nauto_https off\n}\n"+site), t.TempDir()
 			rig.NewProcess(t, "caddy", "env", "", "XDG_DATA_HOME="+home, "XDG_CONFIG_HOME="+home,
 				need.Program(t, "caddy"), "run", "--adapter", "caddyfile", "--config", conf).Start(t)
 		},

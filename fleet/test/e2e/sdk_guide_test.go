@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 const sdkDir = "../../../protocol/js"
@@ -75,7 +76,7 @@ func exampleProgram(t *testing.T, folder, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := file(t, name, string(text))
+	path := tempfile.Write(t, name, string(text))
 	modules, err := filepath.Abs(filepath.Join(webDir, "node_modules"))
 	if err := errors.Join(err, os.Symlink(modules, filepath.Join(filepath.Dir(path), "node_modules"))); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // Free space in percent, just below the two thresholds of docs/runbooks/disk-nearly-full.md.
@@ -75,7 +76,7 @@ func nearlyFillRegion(t *testing.T, s *search, _ *rig.Process) func() {
 	if after == before {
 		t.Fatalf("no policy keeps %d messages:\n%s", kept, before)
 	}
-	if err := commandError(cli.Try(t, "room", "policy", "set", file(t, "policies.yaml", after))); err != nil {
+	if err := commandError(cli.Try(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", after))); err != nil {
 		t.Errorf("BROKEN remedy: barrage room policy set: %v", err)
 	}
 	return func() {

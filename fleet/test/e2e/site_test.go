@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -33,13 +34,13 @@ func startStreamingSite(t *testing.T) *streamingSite {
 	s := &streamingSite{Cluster: rig.StartCluster(t, rig.ClusterOptions{Regions: []string{"eu", "us", "ap"}, Shards: 2, NoEdges: true}), api: rig.FreeAddress(t)}
 	keys := t.TempDir()
 	s.CLI(t, 0).RunLocal(t, "filter", "key", "--out", keys)
-	config := file(t, "edge.yaml", fmt.Sprintf("auth:\n  issuers:\n    - {issuer: shop, prefix: 'shop:', keys: [%q]}\n", "EdDSA:"+s.PublicKeyFile))
+	config := tempfile.Write(t, "edge.yaml", fmt.Sprintf("auth:\n  issuers:\n    - {issuer: shop, prefix: 'shop:', keys: [%q]}\n", "EdDSA:"+s.PublicKeyFile))
 	for _, region := range []string{"us", "ap"} {
 		s.AddEdge(t, "--region", region, "--config", config, "--filter-keys", filepath.Join(keys, "filter.pub"))
 	}
 	s.Edges[0].Args = append(s.Edges[0].Args, "--listen-api", s.api)
 	rig.Launch(t, s.Edges...)
-	s.CLI(t, 0).Run(t, "filter", "push", file(t, "words.txt", "%list 1\nzounds\taction=hold\ngadzooks\taction=block\n"), "--key", filepath.Join(keys, "filter.key"))
+	s.CLI(t, 0).Run(t, "filter", "push", tempfile.Write(t, "words.txt", "%list 1\nzounds\taction=hold\ngadzooks\taction=block\n"), "--key", filepath.Join(keys, "filter.key"))
 	s.SetPolicies(t, &rpc.Policy{
 		Pattern: "*", Verbs: rpc.Verbs, UserRate: 1000, UserBurst: 1000, ReservedKinds: []string{"paid"}, RetractOwn: true, PresenceEvents: true,
 	})

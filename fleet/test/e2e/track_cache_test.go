@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // TestTracksBehindACache puts nginx, as docs/reference/tracks.md configures it, between viewers and an edge.
@@ -19,7 +20,7 @@ func TestTracksBehindACache(t *testing.T) {
 	d, cache := startDev(t), rig.FreeAddress(t)
 	runNginx(t, strings.NewReplacer("listen 8000", "listen "+cache, "edge.example.com:8080", d.pages[0]).Replace(guideFile(t, "reference/tracks.md", "cache.conf")))
 	awaitPort(t, cache)
-	d.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "video:*", track: public}, {pattern: "paid:*", track: "on"}]`))
+	d.operator.Run(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", `policies: [{pattern: "video:*", track: public}, {pattern: "paid:*", track: "on"}]`))
 	ann, err := rig.Fetch(t.Context(), "http://"+d.pages[0]+"/dev/token?user=ann")
 	succeed(t, err)
 	request := func(method, path, body string, header ...string) rig.Response {

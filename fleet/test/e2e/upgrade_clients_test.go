@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -33,7 +34,7 @@ func TestUpgradeLeavesReleasedClientsWorking(t *testing.T) {
 	}
 	want := append([]string{"paid", "blocked", "held"}, lines...)
 	for _, r := range releases {
-		sdk := file(t, "sdk.mjs", r.source(t, r.sdk))
+		sdk := tempfile.Write(t, "sdk.mjs", r.source(t, r.sdk))
 		for language, command := range map[string][]string{
 			"go": {r.withSDK(t, string(program))},
 			"js": {need.Program(t, "node"), "--no-warnings", "--experimental-websocket", "testdata/released_client.mjs", sdk},

@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // Release 0.3.0 imports a file and copies a live room. This version repeats both, before and after a restore.
@@ -25,7 +26,7 @@ func TestUpgradeRecognisesEarlierImports(t *testing.T) {
 	o.Program = c.Program
 	granted := strings.Fields(o.RunLocal(t, "token", "sign", "--key", c.KeyFile, "--user", "site", "--room", "*=moderator,speak,manage"))[0]
 	o.AwaitLevel(t, rpc.LevelTracks)
-	o.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "video:*", track: "on"}]`))
+	o.Run(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", `policies: [{pattern: "video:*", track: "on"}]`))
 	post := func(path, body string) {
 		await.True(t, "the edge accepts "+path, func() bool {
 			a, err := rig.Send(t.Context(), http.MethodPost, "http://"+api+"/v1/rooms/"+path, body, "Authorization", "Bearer "+granted)
@@ -39,7 +40,7 @@ func TestUpgradeRecognisesEarlierImports(t *testing.T) {
 	for i := range 30 {
 		xml += fmt.Sprintf(`<d p="%d,1,25,16777215,1750000000,0,0,12345">text %d</d>`, i/10, i)
 	}
-	input, zero := file(t, "comments.xml", xml+"</i>"), fmt.Sprint(time.Now().Add(-time.Minute).UnixMilli())
+	input, zero := tempfile.Write(t, "comments.xml", xml+"</i>"), fmt.Sprint(time.Now().Add(-time.Minute).UnixMilli())
 	repeat := func(imported, copied string) {
 		t.Helper()
 		post("video:file/comments", `{"comments":[]}`)

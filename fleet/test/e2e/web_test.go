@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 const (
@@ -106,6 +107,6 @@ func TestPlayers(t *testing.T) {
 	node := browser(t)
 	d := startDev(t)
 	script(t, "env", "TOKEN="+d.backEndToken(t), node, "--no-warnings", "players.mjs", "http://"+d.pages[0])
-	d.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "private:*", track: "on"}]`))
+	d.operator.Run(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", `policies: [{pattern: "private:*", track: "on"}]`))
 	script(t, node, "--no-warnings", "players.mjs", "http://"+d.pages[0], "private")
 }

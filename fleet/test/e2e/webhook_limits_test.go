@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 const hookToken = "Bearer opensesame"
@@ -70,7 +71,7 @@ func (s *hookSite) webhook(t *testing.T, args ...string) (out string) {
 // add returns when the receiver of the new webhook responds.
 func (s *hookSite) add(t *testing.T, name, url string, flags ...string) {
 	t.Helper()
-	s.webhook(t, append([]string{"set", name, url, "--headers-file", file(t, "headers", "Authorization: "+hookToken+"\n")}, flags...)...)
+	s.webhook(t, append([]string{"set", name, url, "--headers-file", tempfile.Write(t, "headers", "Authorization: "+hookToken+"\n")}, flags...)...)
 	s.webhook(t, "test", name)
 }
 
@@ -114,7 +115,7 @@ func startNginx(t *testing.T, to string, directives ...string) string {
 // runNginx starts nginx with these directives in its http block.
 func runNginx(t *testing.T, directives string) {
 	t.Helper()
-	conf := file(t, "nginx.conf", `daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
+	conf := tempfile.Write(t, "nginx.conf", `daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
 http {
   access_log off;
   client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
@@ -129,7 +130,7 @@ func TestWebhooksPassExpressAndNginx(t *testing.T) {
 	t.Parallel()
 	s := startHookSite(t)
 	nginx := startNginx(t, s.address)
-	s.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:
+	s.operator.Run(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", `policies:
   - {pattern: "*", moderators: [ann], message_bytes: 32768, publish_rate: 100000, publish_burst: 100000, user_rate: 100000, user_burst: 100000}
 `))
 	hooks := []struct {

@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 const (
@@ -89,9 +90,9 @@ func webhookCommand(t *testing.T, c *rig.Cluster) func(args ...string) {
 	o, dir := c.CLI(t, 0), t.TempDir()
 	key := filepath.Join(dir, "admin.pem")
 	o.RunLocal(t, "token", "new-key", "--out", key)
-	pass := file(t, "token", o.RunLocal(t, "token", "sign", "--key", key, "--user", "ada", "--admin", "admin"))
+	pass := tempfile.Write(t, "token", o.RunLocal(t, "token", "sign", "--key", key, "--user", "ada", "--admin", "admin"))
 	_, api := rig.StartFederation(t, "federation", c.Addresses, c.FederationDir, filepath.Join(dir, "admin.pub.pem"),
-		"--webhooks-secret", file(t, "secret", rand.Text()+rand.Text()), "--webhooks-loopback")
+		"--webhooks-secret", tempfile.Write(t, "secret", rand.Text()+rand.Text()), "--webhooks-loopback")
 	return func(args ...string) {
 		o.RunLocal(t, append(append([]string{"webhook"}, args...), "--api", "http://"+api, "--token-file", pass)...)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -81,13 +81,13 @@ func startSite(t *testing.T, morePolicies ...string) *site {
 	s.http = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: workers, IdleConnTimeout: time.Second}, Timeout: rig.Timeout}
 	rig.Launch(t, s.AddCore(t, "c1", "--bootstrap", "--shards", "1"))
 	s.CLI(t, 0).AwaitLevel(t, 3)
-	s.CLI(t, 0).Run(t, "room", "policy", "set", file(t, "policies.yaml", fmt.Sprintf(policies, commonPolicy)+strings.Join(morePolicies, "\n")))
+	s.CLI(t, 0).Run(t, "room", "policy", "set", tempfile.Write(t, "policies.yaml", fmt.Sprintf(policies, commonPolicy)+strings.Join(morePolicies, "\n")))
 
 	s.CLI(t, 0).RunLocal(t, "filter", "key", "--out", s.OperatorDir)
 	admission := httptest.NewServer(http.HandlerFunc(admit))
 	t.Cleanup(admission.Close)
 	secret := strings.Repeat("0123456789abcdef", 4)
-	config := file(t, "edge.yaml", fmt.Sprintf(edgeConfig, s.PublicKeyFile, admission.URL, file(t, "secret", "whsec_"+secret)))
+	config := tempfile.Write(t, "edge.yaml", fmt.Sprintf(edgeConfig, s.PublicKeyFile, admission.URL, tempfile.Write(t, "secret", "whsec_"+secret)))
 	for name, e := range map[string]*edge{"near": &s.near, "far": &s.far, "setup": &s.setup} {
 		e.web, e.api = rig.FreeAddress(t), rig.FreeAddress(t)
 		e.Process = s.NewEdge(t, name, s.Addresses, "--config", config, "--listen-http", e.web, "--listen-api", e.api,
@@ -95,7 +95,7 @@ func startSite(t *testing.T, morePolicies ...string) *site {
 	}
 	rig.Launch(t, s.near.Process, s.far.Process, s.setup.Process)
 	federation, admin := rig.StartFederation(t, "federation", s.Addresses, s.FederationDir, s.PublicKeyFile,
-		"--webhooks-secret", file(t, "secret", secret), "--webhooks-loopback")
+		"--webhooks-secret", tempfile.Write(t, "secret", secret), "--webhooks-loopback")
 	t.Cleanup(federation.Kill)
 	s.admin = admin
 	return s
@@ -210,12 +210,6 @@ func eventually(t *testing.T, f func() error) {
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout/2)
 	defer cancel()
 	must(t, rig.Retry(ctx, f))
-}
-
-func file(t *testing.T, name, text string) string {
-	path := filepath.Join(t.TempDir(), name)
-	must(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
 }
 
 func must(t *testing.T, err error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 // In rooms of the kind "brief", a held message expires after two seconds.
@@ -66,7 +67,7 @@ func TestWebhookReportsVerdictOfPaidMessage(t *testing.T) {
 	s := startSite(t, briefPolicy)
 	// Spam rules do not apply to back ends, but word lists do.
 	const words = "%list 1\n%language en\n%license CC0-1.0\nholdword\taction=hold\nshadowword\taction=shadow\n"
-	s.CLI(t, 0).Run(t, "filter", "push", file(t, "words.txt", words))
+	s.CLI(t, 0).Run(t, "filter", "push", tempfile.Write(t, "words.txt", words))
 	decision := receiveDecisions(t, s)
 	for _, tc := range []struct {
 		name, kind, text, action string

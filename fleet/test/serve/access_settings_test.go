@@ -5,20 +5,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
-
-func write(t *testing.T, name, text string) (path string) {
-	t.Helper()
-	path = filepath.Join(t.TempDir(), name)
-	succeed(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
-}
 
 // blockingHook starts a moderation hook that blocks everything, and returns the flags for it.
 func blockingHook(t *testing.T) []string {
@@ -28,16 +20,16 @@ func blockingHook(t *testing.T) []string {
 	}))
 	t.Cleanup(hook.Close)
 
-	secret := write(t, "hook.secret", "whsec_"+base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32))))
+	secret := tempfile.Write(t, "hook.secret", "whsec_"+base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32))))
 	return []string{"--filter-hook-address", hook.URL, "--filter-hook-secret", secret, "--filter-hook-deadline", "5s"}
 }
 
 func TestMachineWithoutTheHook(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	shared := write(t, "serve.yaml", "backup: {to: "+t.TempDir()+"}")
+	shared := tempfile.Write(t, "serve.yaml", "backup: {to: "+t.TempDir()+"}")
 	a := newHost(t, "a", "-f", shared).start(blockingHook(t)...)
-	a.run("room", "policy", "set", write(t, "policies.yaml", "policies: [{pattern: lobby, hook: closed}]"))
+	a.run("room", "policy", "set", tempfile.Write(t, "policies.yaml", "policies: [{pattern: lobby, hook: closed}]"))
 	user := a.userToken()
 
 	// A rejection does not spend the token. The hook may have another address on each machine.

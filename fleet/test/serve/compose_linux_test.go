@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 const (
@@ -142,7 +143,7 @@ func enterWithImage(t *testing.T) bool {
 
 // scriptDir returns a folder for PATH, with one shell script.
 func scriptDir(t *testing.T, name, script string) string {
-	path := tempFile(t, name, "#!/bin/sh\n"+script+"\n")
+	path := tempfile.Write(t, name, "#!/bin/sh\n"+script+"\n")
 	succeed(t, os.Chmod(path, 0o755))
 	return filepath.Dir(path)
 }
@@ -158,7 +159,7 @@ func startPodman(t *testing.T, domain string) *podmanHost {
 
 	// Podman must keep nothing outside the test. Its images and volumes are in the machine's own /var/lib.
 	h.run(t, "for dir in /run /dev/shm; do mount -t tmpfs tmpfs $dir; done")
-	config := tempFile(t, "containers.conf", fmt.Sprintf(`
+	config := tempfile.Write(t, "containers.conf", fmt.Sprintf(`
 [containers]
 # Podman's own limits are higher than some machines allow.
 default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]

@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -57,7 +58,7 @@ func TestProductionGuide(t *testing.T) {
 	userToken := follow(t, guideCommands(blocks, "One machine"), machines, trust)
 	chatInBrowser(t, blocks.Named(t, "index.html"), userToken, pebble.RootsFile)
 	wantLittleMemory(t, first.server)
-	first.run(t, "barrage config check --for serve -f "+tempFile(t, "serve.yaml", blocks.Named(t, "serve.yaml")))
+	first.run(t, "barrage config check --for serve -f "+tempfile.Write(t, "serve.yaml", blocks.Named(t, "serve.yaml")))
 
 	follow(t, guideCommands(blocks, "Three machines"), machines, trust)
 	for _, m := range machines {

@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/serve/acme/acmetest"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 const (
@@ -68,7 +69,7 @@ func startLAN(t *testing.T, domains ...string) *lan {
 		ip link add lan type bridge
 		ip link set lan addrgenmode none || true
 		ip address add "$2/24" dev lan
-		ip link set lan up`, "sh", tempFile(t, "hosts", hosts), bridgeAddress)
+		ip link set lan up`, "sh", tempfile.Write(t, "hosts", hosts), bridgeAddress)
 
 	network.pebble = acmetest.Start(t, acmetest.Options{Listen: bridgeAddress + ":14000", Hosts: network.addresses})
 	return network
@@ -143,11 +144,4 @@ func execute(t *testing.T, program string, args ...string) string {
 		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &stderr)
 	}
 	return strings.TrimSpace(string(out))
-}
-
-func tempFile(t *testing.T, name, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	succeed(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
 }

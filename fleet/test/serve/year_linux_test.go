@@ -26,6 +26,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -154,8 +155,8 @@ func (s *site) addHook() {
 	}))
 	hook.StartTLS()
 
-	secret := tempFile(s.t, "hook.secret", "whsec_"+base64.StdEncoding.EncodeToString(make([]byte, 32)))
-	ca := tempFile(s.t, "ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: hook.Certificate().Raw})))
+	secret := tempfile.Write(s.t, "hook.secret", "whsec_"+base64.StdEncoding.EncodeToString(make([]byte, 32)))
+	ca := tempfile.Write(s.t, "ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: hook.Certificate().Raw})))
 	s.settings += fmt.Sprintf("filter: {hook: {address: 'https://%s:9000', secret: %s, deadline: 5s}}\n", siteDomain, secret)
 	s.settings += "outbound: {ca: " + ca + "}\n"
 
@@ -164,7 +165,7 @@ func (s *site) addHook() {
 	s.restart("chat2")
 	s.restart("chat3")
 
-	s.operator("room policy set " + tempFile(s.t, "policies.yaml", "policies: [{pattern: '*', hook: closed}]"))
+	s.operator("room policy set " + tempfile.Write(s.t, "policies.yaml", "policies: [{pattern: '*', hook: closed}]"))
 	s.hasHook = true
 }
 

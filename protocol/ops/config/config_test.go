@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/testkit/tempfile"
 )
 
 type limits struct {
@@ -51,17 +52,8 @@ func defaults() *testConfig {
 	return &testConfig{Listen: ":8080", Limits: limits{Frame: 64 << 10, Rooms: 10, Idle: time.Minute}}
 }
 
-func write(t *testing.T, name, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func TestPrecedenceAndOrigins(t *testing.T) {
-	file := write(t, "c.yaml", `
+	file := tempfile.Write(t, "c.yaml", `
 listen: from-file
 limits:
   frame: 1MiB
@@ -153,7 +145,7 @@ func TestBadConfigurationIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			args := c.args
 			if c.file != "" {
-				args = append(args, "--config", write(t, "c.yaml", c.file))
+				args = append(args, "--config", tempfile.Write(t, "c.yaml", c.file))
 			}
 			_, _, err := config.Load(defaults(), args, c.env)
 			if err == nil {
@@ -169,7 +161,7 @@ func TestBadConfigurationIsRefused(t *testing.T) {
 }
 
 func TestValuesThatAreFine(t *testing.T) {
-	file := write(t, "c.yaml", "limits:\n  idle: 0\n  shift: -5s\n  frame: 0\nauth:\norigins: []\nlisten: 0123\n")
+	file := tempfile.Write(t, "c.yaml", "limits:\n  idle: 0\n  shift: -5s\n  frame: 0\nauth:\norigins: []\nlisten: 0123\n")
 	cfg := defaults()
 	cfg.Origins = []string{"default"}
 	if _, _, err := config.Load(cfg, []string{"-l", "short", "--origins=a", "--origins=b,c", "--peers=[{name: n}]"},
@@ -180,7 +172,7 @@ func TestValuesThatAreFine(t *testing.T) {
 		!slices.Equal(cfg.Origins, []string{"a", "b", "c"}) || cfg.Peers[0].Name != "n" {
 		t.Errorf("wrong configuration: %+v", cfg)
 	}
-	if _, _, err := config.Load(defaults(), []string{"--config", write(t, "empty.yaml", "# nothing\n")}, nil); err != nil {
+	if _, _, err := config.Load(defaults(), []string{"--config", tempfile.Write(t, "empty.yaml", "# nothing\n")}, nil); err != nil {
 		t.Errorf("an empty file: %v", err)
 	}
 }
@@ -188,7 +180,7 @@ func TestValuesThatAreFine(t *testing.T) {
 // A secret can come from any source except a flag, and is never printed.
 func TestSecretsAreReadAndNotShown(t *testing.T) {
 	const value = "hunter2-hunter2"
-	secret := write(t, "secret", value+"\n")
+	secret := tempfile.Write(t, "secret", value+"\n")
 	for name, c := range map[string]struct {
 		args []string
 		env  []string
@@ -197,7 +189,7 @@ func TestSecretsAreReadAndNotShown(t *testing.T) {
 		"variable":      {env: []string{"BARRAGE_AUTH_PASSWORD=" + value}, want: "BARRAGE_AUTH_PASSWORD"},
 		"variable file": {env: []string{"BARRAGE_AUTH_PASSWORD_FILE=" + secret}, want: "BARRAGE_AUTH_PASSWORD_FILE"},
 		"flag file":     {args: []string{"--auth-password-file", secret}, want: "--auth-password-file"},
-		"file":          {args: []string{"--config", write(t, "c.yaml", "auth: {password: "+value+"}\n")}},
+		"file":          {args: []string{"--config", tempfile.Write(t, "c.yaml", "auth: {password: "+value+"}\n")}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := defaults()
