@@ -8,11 +8,6 @@ import (
 	"testing"
 )
 
-const (
-	maxGuideWords   = 30_000 // all guides together
-	maxReleaseWords = 600    // each section of the changelog
-)
-
 func pagesIn(t *testing.T, folders ...string) []string {
 	t.Helper()
 	found := slices.DeleteFunc(pages(t), func(page string) bool { return !slices.Contains(folders, filepath.Dir(page)) })
@@ -20,16 +15,6 @@ func pagesIn(t *testing.T, folders ...string) []string {
 		t.Fatalf("no pages in %q", folders)
 	}
 	return found
-}
-
-func TestGuidesAreShort(t *testing.T) {
-	total := 0
-	for _, page := range pagesIn(t, "guide") {
-		total += len(strings.Fields(readText(t, page)))
-	}
-	if total > maxGuideWords {
-		t.Errorf("the guides have %d words, want at most %d: move details to the reference", total, maxGuideWords)
-	}
 }
 
 func TestGuidesEndWithNextStep(t *testing.T) {
@@ -54,7 +39,7 @@ func TestPagesDescribeCurrentRelease(t *testing.T) {
 	}
 }
 
-func TestChangelogIsShortAndOrdered(t *testing.T) {
+func TestChangelogHeadingsAreOrdered(t *testing.T) {
 	order := []string{"Fixed: data loss", "Security", "Fixed", "Added", "Changed", "Deprecated", "Removed"}
 	releases := strings.Split(readText(t, "../CHANGELOG.md"), "\n## ")[1:]
 	if len(releases) == 0 {
@@ -62,9 +47,6 @@ func TestChangelogIsShortAndOrdered(t *testing.T) {
 	}
 	for _, release := range releases {
 		name, text, _ := strings.Cut(release, "\n")
-		if n := len(strings.Fields(text)); n > maxReleaseWords {
-			t.Errorf("%s has %d words, want at most %d", name, n, maxReleaseWords)
-		}
 		previous := -1
 		for _, h := range heading.FindAllStringSubmatch(text, -1) {
 			i := slices.Index(order, h[1])

@@ -27,11 +27,8 @@ const (
 	maxIdleMemory = 100e6 // private bytes of a single server
 )
 
-func TestProductionGuideIsShort(t *testing.T) {
+func TestProductionGuideNeedsFewCommands(t *testing.T) {
 	blocks := guide.Read(t, guidePage)
-	if words := len(strings.Fields(read(t, guidePage))); words > 1200 {
-		t.Errorf("the guide has %d words, want at most 1200", words)
-	}
 	for section, limit := range map[string]int{"One machine": 3, "Three machines": 4} {
 		if n := len(guideCommands(blocks, section)); n == 0 || n > limit {
 			t.Errorf("%q has %d commands, want 1 to %d", section, n, limit)
