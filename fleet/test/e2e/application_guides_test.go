@@ -168,6 +168,8 @@ func stopRaid(t *testing.T, r *guideReader, d *dev) {
 	ann.refused(t, "hello", protocol.Muted)
 
 	wantText(t, r.follow(heading), "free coins", "spam.example.com")
+
+	r.follow(heading)
 	if history := r.run("barrage room history live:42"); strings.Contains(history, "free coins") {
 		t.Errorf("the raider's message was not purged:\n%s", history)
 	}
