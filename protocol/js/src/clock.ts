@@ -35,7 +35,7 @@ const maxTimerDelay = 2 ** 31 - 1;
 export class Ticker {
   private timer?: ReturnType<typeof setTimeout>;
   /** A run or a change is in progress, so no run may start. */
-  private held = false;
+  private isDeferring = false;
   /** A run has been requested and has not started yet. */
   private wanted = false;
 
@@ -43,21 +43,21 @@ export class Ticker {
 
   run(): void {
     this.wanted = true;
-    if (this.held) return;
+    if (this.isDeferring) return;
 
     this.wanted = false;
-    this.hold(() => this.runOnce());
+    this.defer(() => this.runOnce());
   }
 
   /** Postpones runs until `change` is done, so that they never see half of it. */
-  hold(change: () => void): void {
-    if (this.held) return change();
+  defer(change: () => void): void {
+    if (this.isDeferring) return change();
 
-    this.held = true;
+    this.isDeferring = true;
     try {
       change();
     } finally {
-      this.held = false;
+      this.isDeferring = false;
     }
 
     if (this.wanted) this.run();

@@ -12,7 +12,7 @@ import { Outbox } from "./publish.js";
 import type { Frame } from "./read.js";
 import { Session } from "./session.js";
 import { StallDetector } from "./stall.js";
-import { handoverTimeout } from "./times.js";
+import { moveTimeout } from "./times.js";
 import { Tokens } from "./token.js";
 import type { ClientOptions, ConnectionState } from "./types.js";
 
@@ -89,7 +89,7 @@ export class Connection implements Link {
     this.heartbeat.networkChanged();
     if (this.endedBy || this.state.phase === "idle") return;
 
-    this.ticker.hold(() => {
+    this.ticker.defer(() => {
       this.dialer.endAttempts();
       this.dialer.wake();
 
@@ -135,7 +135,7 @@ export class Connection implements Link {
   private work(due: Due): void {
     if (this.endedBy) return;
 
-    this.finishHandover(due);
+    this.finishMove(due);
     this.outbox.flush(due);
     this.calls.flush(due);
 
@@ -153,13 +153,13 @@ export class Connection implements Link {
   }
 
   /** Closes the previous session once it has no replies outstanding, or will not send them. */
-  private finishHandover(due: Due): void {
+  private finishMove(due: Due): void {
     const { session, oldSession: old } = this;
     if (!session || !old) return;
 
     const hasAllReplies = !old.waitingSince;
     const seemsDead = old.pingedAt || old.stall;
-    if (hasAllReplies || seemsDead || due(session.startedAt + handoverTimeout)) old.end();
+    if (hasAllReplies || seemsDead || due(session.startedAt + moveTimeout)) old.end();
   }
 
   private async renewToken(session: Session): Promise<void> {
@@ -290,7 +290,7 @@ export class Connection implements Link {
   }
 
   private stop(state: ConnectionState): void {
-    this.ticker.hold(() => {
+    this.ticker.defer(() => {
       this.dialer.endAttempts();
       this.tokens.drop();
       this.session?.end();

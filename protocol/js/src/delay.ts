@@ -16,7 +16,7 @@ export interface Delayer<T> {
   /** Takes what the room has just received, in order to show it when the video reaches it. */
   take(deliveries: readonly Delivery<T>[]): void;
   /** Takes the messages of an older page that are not due yet, and returns the others. */
-  holdBack(older: readonly Message<T>[]): readonly Message<T>[];
+  delayOlder(older: readonly Message<T>[]): readonly Message<T>[];
   /** Whether the message is from a moment that the video has not reached. */
   isEarly(message: Message<T>): boolean;
   /**

@@ -55,7 +55,7 @@ const hints: { [code in Code | LocalCode]?: string } = {
   bad_argument: "See the error message for the value that is wrong.",
   bad_key: "A key has 1 to 64 printable ASCII characters, without spaces.",
   too_many_rooms: "Leave the rooms that the page no longer shows, then call room.join().",
-  trimmed: "History no longer holds these messages. Read from the error's first, or raise the retention in the room's policy.",
+  trimmed: "History no longer has these messages. Read from the error's first, or raise the retention in the room's policy.",
   muted: "Show the end and the reason from room.state.sanction, and disable the input while room.state.can.publish is false.",
   banned: "Show the end and the reason from room.state.sanction. The room is joined again when the ban ends.",
   blocked:

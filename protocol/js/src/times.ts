@@ -20,7 +20,7 @@ export const minProbeGain = 10;
 /** What DNS and the CPU may add to the first request to a region. */
 export const probeSetupTime = 100;
 /** How long a reconnect waits for replies on the old connection. An edge that has lost core never sends them. */
-export const handoverTimeout = 1000;
+export const moveTimeout = 1000;
 /** How long the server may stay silent with replies outstanding before it is pinged. */
 export const pingAfter = 2000;
 /** How long a ping may go unanswered before the connection is closed, unless the edge names a timeout. */

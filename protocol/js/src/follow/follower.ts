@@ -66,7 +66,7 @@ export class Follower<T> implements Delayer<T> {
   }
 
   /** Queues the messages of an older page that are ahead of the video, and returns the others. */
-  holdBack(older: readonly Message<T>[]): readonly Message<T>[] {
+  delayOlder(older: readonly Message<T>[]): readonly Message<T>[] {
     const due = this.dueUntil();
     const firstEarly = older.findIndex((message) => this.isEarly(message, due));
     if (firstEarly < 0) return older;

@@ -1,5 +1,5 @@
 // Completes a room's list from history: scrolling back, the messages behind a wave of spam, and what a gap may have changed.
-import { maxHeldBack, maxPagesPerSearch } from "../bounds.js";
+import { maxDelayed, maxPagesPerSearch } from "../bounds.js";
 import { backOff, between, withJitter } from "../clock.js";
 import { type Deadline, deadlineOf } from "../deadline.js";
 import type { BarrageError } from "../errors.js";
@@ -108,8 +108,8 @@ export class Pager<T> {
     const { lines } = view.list;
 
     let found = 0;
-    let heldBack = 0;
-    for (let pages = 0; pages < maxPagesPerSearch && found < atLeast && heldBack < maxHeldBack; pages++) {
+    let delayed = 0;
+    for (let pages = 0; pages < maxPagesPerSearch && found < atLeast && delayed < maxDelayed; pages++) {
       if (lines.cursor <= 1 || lines.full) return false;
       lines.grow(0); // in a busy room, the oldest lines would leave while the page is read
 
@@ -122,14 +122,14 @@ export class Pager<T> {
       if (!page?.messages[0]) return false;
 
       // `follow` keeps the messages that are ahead of the video. If it keeps them all, the search continues before the page.
-      const due = view.delayer?.holdBack(page.messages) ?? page.messages;
+      const due = view.delayer?.delayOlder(page.messages) ?? page.messages;
       const messages = newest(due, limit - found);
       const hasSpace = view.addPage(messages);
       if (due.length === 0) lines.cursor = page.messages[0].seq;
 
       if (!hasSpace || (!page.more && messages.length === due.length)) return false;
       found += messages.filter(hasContent).length;
-      heldBack += page.messages.length - due.length;
+      delayed += page.messages.length - due.length;
     }
     return true;
   }

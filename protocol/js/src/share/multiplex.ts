@@ -31,7 +31,7 @@ export class Multiplexer {
   private lastId: number;
   private receivedCount = 0;
   /** The edge has said that core does not serve it. */
-  private cutOff = false;
+  private isEdgeWithoutCore = false;
 
   /**
    * Connects on behalf of the tab `own`, using its connect frame. `forward` sends a frame to tabs. The caller sets
@@ -69,7 +69,7 @@ export class Multiplexer {
   /** Whether a tab with this connect frame is looking for a better connection than this one. */
   declines(connect: string): boolean {
     const frame: wire.ClientFrame = JSON.parse(connect);
-    return this.cutOff && frame.connect?.if_cut_off === "refuse";
+    return this.isEdgeWithoutCore && frame.connect?.if_cut_off === "refuse";
   }
 
   tabClosed(tab: string): void {
@@ -184,7 +184,7 @@ export class Multiplexer {
   private push(frame: wire.ServerFrame, line: string): void {
     const name = (frame.batch ?? frame.gap ?? frame.presence ?? frame.room ?? frame.sanction ?? frame.denied)?.room;
     if (!name) {
-      this.cutOff ||= frame.reconnect?.reason === "unavailable";
+      this.isEdgeWithoutCore ||= frame.reconnect?.reason === "unavailable";
       // No late_ms: each tab sees only its own frames, so none can measure it.
       if (frame.heartbeat) this.socket.send(JSON.stringify({ heartbeat_ack: { seq: frame.heartbeat.seq } }));
       return this.forward([...this.tabs], line);

@@ -56,7 +56,7 @@ export class SharedSocket implements SocketLike {
   private channel?: Channel;
   private connectFrame = "";
   /** The frames that were sent behind `connect`, before it was known who has the connection. */
-  private readonly heldFrames: string[] = [];
+  private readonly bufferedFrames: string[] = [];
   /** The tab whose connection this one uses. */
   private owner?: string;
   /** The connection that this tab has opened itself: as the owner, or because no owner responded. */
@@ -80,12 +80,12 @@ export class SharedSocket implements SocketLike {
     // If no owner responds in time, give up on the current one, or connect directly if there was none.
     this.timer ??= setTimeout(() => (this.owner ? this.end(movedCode) : this.dial()), ownerTimeout);
     if (this.owner) this.post({ type: "command", from: this.me, owner: this.owner, frame });
-    else if (this.connectFrame) this.heldFrames.push(frame);
+    else if (this.connectFrame) this.bufferedFrames.push(frame);
     else this.findOwner(frame);
   }
 
   close(): void {
-    this.handOver(this.me);
+    this.endOwnership(this.me);
   }
 
   private findOwner(connectFrame: string): void {
@@ -105,7 +105,7 @@ export class SharedSocket implements SocketLike {
   }
 
   private becomeOwner(): void {
-    if (this.owner) return this.handOver(this.owner); // the owner has crashed
+    if (this.owner) return this.endOwnership(this.owner); // the owner has crashed
 
     this.dial();
     this.serving = true;
@@ -143,7 +143,7 @@ export class SharedSocket implements SocketLike {
       clearTimeout(this.timer);
       this.timer = undefined;
       this.owner = message.from;
-      this.sendHeldFrames();
+      this.sendBufferedFrames();
       if (message.frame) this.fire("onmessage", { data: message.frame });
     }
   }
@@ -163,15 +163,15 @@ export class SharedSocket implements SocketLike {
       if (tabs.some((tab) => tab !== me)) this.post({ type: "deliver", from: me, tabs, frame });
     });
     this.ownConnection = { socket, multiplexer };
-    this.sendHeldFrames();
+    this.sendBufferedFrames();
   }
 
-  private sendHeldFrames(): void {
-    for (const frame of this.heldFrames.splice(0)) this.send(frame);
+  private sendBufferedFrames(): void {
+    for (const frame of this.bufferedFrames.splice(0)) this.send(frame);
   }
 
   /** An owner is gone: makes every tab that used it reconnect. */
-  private handOver(owner: string): void {
+  private endOwnership(owner: string): void {
     this.post({ type: "closed", from: owner, code: movedCode });
     this.end(movedCode);
   }
