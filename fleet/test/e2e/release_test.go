@@ -23,6 +23,8 @@ type release struct {
 	unused *regexp.Regexp // nil: nothing is removed
 
 	own string // the text of a main package that is built in place of the release's; empty: none
+
+	optimized bool // see asShipped
 }
 
 // releases lists all releases, oldest first.
@@ -41,12 +43,18 @@ var releases = []release{
 
 func (r release) String() string { return r.name }
 
-var releaseBuilds sync.Map // commit → func() (string, error), each run once
+// asShipped returns the release with a program that is as fast as its users' one, and takes longer to build.
+func (r release) asShipped() release {
+	r.optimized = true
+	return r
+}
+
+var releaseBuilds sync.Map // release → func() (string, error), each run once
 
 // program is the release's own program, built from the project's history.
 func (r release) program(t testing.TB) string {
 	t.Helper()
-	build, _ := releaseBuilds.LoadOrStore(r.commit, sync.OnceValues(r.build))
+	build, _ := releaseBuilds.LoadOrStore(r, sync.OnceValues(r.build))
 	path, err := build.(func() (string, error))()
 	if err != nil {
 		t.Fatalf("release %q: %v", r.name, err)
@@ -73,7 +81,8 @@ func (r release) withSDK(t *testing.T, source string) string {
 }
 
 func (r release) build() (string, error) {
-	return rig.OldProgram{Commit: r.commit, Main: r.main, Tags: r.tags, Unused: r.unused, Own: r.own}.Build()
+	program := rig.OldProgram{Commit: r.commit, Main: r.main, Tags: r.tags, Unused: r.unused, Own: r.own, NoInlining: !r.optimized}
+	return program.Build()
 }
 
 // source returns the text of one of the release's files.

@@ -14,7 +14,7 @@ func TestSearchFindsReleasedBugs(t *testing.T) {
 	need.Tier(t, need.Full)
 	needSearch(t)
 	t.Setenv("BARRAGE_FAULTS", "")
-	released := releases[slices.IndexFunc(releases, func(r release) bool { return r.name == "0.3.0" })].program(t)
+	released := releases[slices.IndexFunc(releases, func(r release) bool { return r.name == "0.3.0" })].asShipped().program(t)
 	for _, bug := range []struct {
 		fault   string
 		seed    uint64

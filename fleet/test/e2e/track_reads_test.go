@@ -20,7 +20,7 @@ import (
 func BenchmarkTrackReads(b *testing.B) {
 	last := releases[len(releases)-1]
 	b.Run("current", func(b *testing.B) { measureTrackReads(b, rig.Binary(b)) })
-	b.Run(last.name, func(b *testing.B) { measureTrackReads(b, last.program(b)) })
+	b.Run(last.name, func(b *testing.B) { measureTrackReads(b, last.asShipped().program(b)) })
 }
 
 const videoSegments = 60

@@ -29,6 +29,9 @@ type OldProgram struct {
 	Tags   string         // build tags, separated by commas
 	Unused *regexp.Regexp // its matches are removed from main.go; nil: nothing is removed
 	Own    string         // the text of a main.go that is put into Main; empty: none
+
+	// NoInlining saves a third of the time to compile our own packages, and makes the program unfit for measurements.
+	NoInlining bool
 }
 
 // Build returns the path of the program. It stays in bin/releases, so it is built only once.
@@ -40,6 +43,9 @@ func (p OldProgram) Build() (string, error) {
 	path := filepath.Join(dir, "barrage-"+p.Commit[:12])
 	if p.Own != "" {
 		path += fmt.Sprintf("-%08x", crc32.ChecksumIEEE([]byte(p.Own)))
+	}
+	if p.NoInlining {
+		path += "-noinline"
 	}
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
@@ -59,7 +65,13 @@ func (p OldProgram) Build() (string, error) {
 
 	// Build under another name, so that an interrupted build leaves no program behind.
 	built := filepath.Join(source, ".barrage")
-	cmd := exec.Command("go", "build", "-ldflags=-w", "-tags", "grpcnotrace,"+p.Tags, "-o", built, p.Main) //nolint:noctx // shared by all tests
+	args := []string{"build", "-ldflags=-w", "-tags", "grpcnotrace," + p.Tags, "-o", built}
+	if p.NoInlining {
+		// The libraries keep their flags, because the build cache has them already.
+		args = append(args, "-gcflags=github.com/barrage-im/barrage/...=-dwarf=false -l")
+	}
+
+	cmd := exec.Command("go", append(args, p.Main)...) //nolint:noctx // shared by all tests
 	cmd.Dir = source
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build it: %w\n%s", err, out)
