@@ -16,9 +16,13 @@ import (
 
 // The last release and its commit.
 const (
-	lastVersion = "0.4.0"
-	lastRelease = "b5b3e2de744fe320058ed266004f30c2573f3b1d"
+	lastVersion = "0.5.0"
+	lastRelease = "c73c287526ae525a6c502450293c205d1169ce8e"
 )
+
+// manualGuides is the commit of 0.4.0, whose guides set a fleet up step by step. Later guides use fleet bootstrap,
+// which another section of the lab covers. Fleets that were set up by hand must be upgraded too.
+const manualGuides = "b5b3e2de744fe320058ed266004f30c2573f3b1d"
 
 // buildRelease builds a release from the project's history, once.
 func buildRelease(t *testing.T, bin, commit string) string {
@@ -57,27 +61,27 @@ waves: [{regions: [eu], %s}]
 	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
 }
 
-// followsRelease makes the reader use the guides and the program of the last release, with one cluster.
+// followsRelease makes the reader use manualGuides and the program of the last release, with one cluster.
 func (f *fleet) followsRelease() {
 	f.t.Helper()
 	old := strings.NewReplacer("barrage fleet", f.released+" fleet", " us-1", "", " ap-1", "", "username=fleet", "username=$GIT_USER")
 
 	f.commands = nil
 	for _, page := range []string{"fleet.md", "controller.md"} {
-		f.commands = append(f.commands, parseTutorial(old.Replace(f.releasedPage(page)))...)
+		f.commands = append(f.commands, parseTutorial(old.Replace(f.manualGuide(page)))...)
 	}
 }
 
-func (f *fleet) releasedPage(page string) string {
+func (f *fleet) manualGuide(page string) string {
 	f.t.Helper()
-	text, err := exec.CommandContext(f.t.Context(), "git", "show", lastRelease+":docs/guide/"+page).Output()
+	text, err := exec.CommandContext(f.t.Context(), "git", "show", manualGuides+":docs/guide/"+page).Output()
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	return string(text)
 }
 
-// installsReleasedController follows the last release's guide.
+// installsReleasedController installs the last release's controller by hand.
 func (f *fleet) installsReleasedController() {
 	f.follow("1. Split the branches")
 	f.follow("2. Create its Secrets")
@@ -97,7 +101,7 @@ func (f *fleet) signs(changes ...string) (since string) {
 	return since
 }
 
-// upgrades starts a fleet of one cluster with the last release's guides, program and image.
+// upgrades starts a fleet of one cluster with the last release's program and image.
 // Its controller then rolls out today's image. The cluster eu must be empty.
 func (f *fleet) upgrades() {
 	f.lab("power-off", "us") // the others would only take CPU time
