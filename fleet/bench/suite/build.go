@@ -9,10 +9,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
-const (
-	lastRelease = "c73c287526ae525a6c502450293c205d1169ce8e"
-	bunFolder   = "fleet/bench/peers/uwebsockets"
-)
+const bunFolder = "fleet/bench/peers/uwebsockets"
 
 // A build is a version of Barrage in a comparison.
 type build struct {
@@ -55,7 +52,7 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 	needsRelease := o.selected("busy") || o.selected("steady") || o.selected("release/loads") || o.selected("release/everyday")
 	if o.released == "" && needsRelease {
 		o.released = filepath.Join(work, "released")
-		steps = append(steps, releaseSteps(lastRelease, o.released)...)
+		steps = append(steps, releaseSteps(rig.LastRelease, o.released)...)
 	}
 
 	for _, step := range steps {
