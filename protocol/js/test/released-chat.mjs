@@ -13,17 +13,18 @@ export async function offeredByChat() {
 
   try {
     const chat = await mount({ client, emotes: { Kappa: "/kappa.png" }, signInUrl: "/login" });
-    const noteParts = () => {
+
+    // The list keeps only the lines that fit on the page, so the parts are noted after each step.
+    const appears = async (expected) => {
+      await until(() => parts(chat, expected).length > 0).catch(() => assert.fail(`the part ${expected} does not appear`));
       for (const element of chat.shadowRoot.querySelectorAll("[part]")) {
         for (const part of element.getAttribute("part").split(" ")) names.add(`part ${part}`);
       }
     };
 
-    await showMessages(server, chat);
-    noteParts();
-    await showOwnMessages(server, chat, noteParts);
-    await showReviewQueue(server, chat);
-    noteParts();
+    await showMessages(server, appears);
+    await showOwnMessages(server, chat, appears);
+    await showReviewQueue(server, chat, appears);
 
     for (const name of [...members(chat), ...variables(chat), ...events(chat)]) names.add(name);
   } finally {
@@ -36,50 +37,57 @@ export async function offeredByChat() {
 }
 
 /** Other users' messages of every kind. */
-async function showMessages(server, chat) {
+async function showMessages(server, appears) {
   const room = server.room("lobby");
   const bob = { id: "bob", profile: { avatar: "https://example.com/bob.png", badges: ["gold"] } };
 
   const first = room.publish("hello @ada Kappa", bob);
-  room.publish({ text: "an answer", replyTo: first }, bob);
-  room.publishAsBackEnd({ text: "thanks", kind: "highlight" }, bob);
-  room.retract(room.publish("a mistake", bob));
-  room.skip(3);
-  room.react("heart");
-  room.publish("the last one", bob);
+  await appears("message");
 
-  await until(() => parts(chat, "text").some((text) => text.textContent === "the last one"));
-  await until(() => parts(chat, "reaction").length > 0);
+  room.publish({ text: "an answer", replyTo: first }, bob);
+  await appears("reply");
+
+  const paid = room.publishAsBackEnd({ text: "thanks", kind: "highlight" }, bob);
+  await appears("paid");
+
+  room.retract(paid);
+  await appears("gone");
+
+  room.react("heart");
+  await appears("reaction");
+
+  // A gap stays only if history cannot fill it.
+  room.skip(3);
+  room.trim(room.messages.at(-1).seq + 1);
+  await appears("gap");
 }
 
 /** The viewer's message while it is sent, and one that has failed. */
-async function showOwnMessages(server, chat, noteParts) {
+async function showOwnMessages(server, chat, appears) {
   const resume = server.hold("publish");
   say(chat, "hello");
-  await until(() => parts(chat, "pending").length > 0);
-  noteParts();
+  await appears("pending");
   resume();
   await until(() => parts(chat, "pending").length === 0);
 
   // The input would take its own failed message back, so the site sends this one.
   server.refuse("publish", "blocked");
   await assert.rejects(chat.client.room("lobby").publish("a bad word"));
-  await until(() => parts(chat, "failed").length > 0);
-  noteParts();
+  await appears("failed");
 }
 
 /** What only a moderator sees. */
-async function showReviewQueue(server, chat) {
+async function showReviewQueue(server, chat, appears) {
   server.room("lobby").role("ada", "moderator");
-
-  const troll = await mount({ token: "troll" });
-  say(troll, "shadow");
-  say(troll, "hold");
-  await until(() => parts(chat, "shadowed").length > 0);
+  const troll = createClient({ endpoints: endpoint, token: "troll" });
+  await troll.room("lobby").publish("shadow");
+  await assert.rejects(troll.room("lobby").publish("hold"));
+  troll.close();
+  await appears("shadowed");
 
   const reviewButton = parts(chat, "button").find((button) => button.textContent.startsWith("Review"));
   reviewButton.click();
-  await until(() => parts(chat, "review-item").length > 0);
+  await appears("review-item");
 }
 
 function say(chat, text) {

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { API, ObjectFlags, SignatureKind, SymbolFlags, TypeFlags } from "typescript/sync";
+import { API, ModifierFlags, ObjectFlags, SignatureKind, SymbolFlags, TypeFlags } from "typescript/sync";
 
 const root = new URL("..", import.meta.url);
 const path = (file) => fileURLToPath(new URL(file, root));
@@ -29,7 +29,9 @@ function* describe(checker, name, type, expand) {
     }
     for (const member of checker.getPropertiesOfType(type)) {
       const inherited = !member.declarations.some((declaration) => declaration.path.includes("/dist/"));
-      if (!inherited) yield* inner(`${name}.${member.name}`, checker.getTypeOfSymbol(member));
+      const isPrivate =
+        !inherited && member.declarations.some((declaration) => declaration.resolve().modifierFlags & ModifierFlags.Private);
+      if (!inherited && !isPrivate) yield* inner(`${name}.${member.name}`, checker.getTypeOfSymbol(member));
     }
   } else yield `${name}: ${checker.typeToString(type)}`;
 }
