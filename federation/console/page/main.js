@@ -864,7 +864,7 @@ function figures(r, now, reported) {
   return el(
     "dl",
     {},
-    figure("Users", number(service?.users)),
+    figure("Users", number(service?.users ?? now?.clients)),
     figure("Messages/s", number(now?.published_per_s)),
     figure("Messages accepted", number(acceptedPercent(service), " %")),
     figure("New connections", number(service?.entered)),
