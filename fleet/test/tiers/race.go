@@ -47,12 +47,15 @@ func (m raceMode) selects(p *pkg, t test) bool {
 }
 
 // uninstrumented are the packages that are compiled without the race detector, which makes code ten times slower:
-// numerical code, YAML libraries and third-party API types.
+// numerical code, the arithmetic of TLS handshakes, YAML libraries and third-party API types.
 var uninstrumented = []string{
 	"./predictor/arima",
 	"./predictor/capacity",
 	"./predictor/emd",
 	"./predictor/forecast",
+	"crypto/internal/fips140/edwards25519/...",
+	"crypto/internal/fips140/mlkem",
+	"crypto/internal/fips140/nistec/...",
 	"github.com/envoyproxy/...",
 	"go.yaml.in/...",
 	"gonum.org/...",
