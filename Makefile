@@ -59,7 +59,7 @@ gen: .lint-system .npm ## regenerate code from the schemas, and the bundles of t
 	fleet/dev/web/build.sh
 
 help: ## print this list
-	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' Makefile
 
 ##@ More tests (PKG=./core/... and TESTS=TestA,TestB limit one tier)
 .PHONY: test-all test-slow test-long test-race test-upgrade test-dart

@@ -85,7 +85,7 @@ func (p plan) check(s selection) error {
 
 	advice := ""
 	if s.quick.usesDevBuild() {
-		advice = "; make test-kubernetes runs the tests that need the Kubernetes libraries"
+		advice = "; if the tests need the Kubernetes libraries, use make test-kubernetes"
 	}
 
 	for _, name := range s.names {

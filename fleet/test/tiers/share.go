@@ -74,45 +74,34 @@ type importGraph struct {
 }
 
 // testsNeedKubernetes reports whether the test binary of the package in dir links one of the libraries.
-func (g *importGraph) testsNeedKubernetes(dir string) (bool, error) {
-	p, err := readDevPackage(dir)
-	if err != nil {
-		return false, err
-	}
-	return g.anyNeedsKubernetes(slices.Concat(p.Imports, p.TestImports, p.XTestImports))
+func (g *importGraph) testsNeedKubernetes(dir string) bool {
+	p, isLeftOut := readDevPackage(dir)
+	return isLeftOut || slices.ContainsFunc(slices.Concat(p.Imports, p.TestImports, p.XTestImports), g.needsKubernetes)
 }
 
-func (g *importGraph) anyNeedsKubernetes(paths []string) (bool, error) {
-	for _, path := range paths {
-		if needs, err := g.needsKubernetes(path); needs || err != nil {
-			return needs, err
-		}
-	}
-	return false, nil
-}
-
-func (g *importGraph) needsKubernetes(path string) (bool, error) {
+func (g *importGraph) needsKubernetes(path string) bool {
 	folder, isOurs := strings.CutPrefix(path, g.module+"/")
 	if !isOurs {
-		return slices.ContainsFunc(kubernetesLibraries, func(prefix string) bool { return strings.HasPrefix(path, prefix) }), nil
+		return slices.ContainsFunc(kubernetesLibraries, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 	}
 	if needs, wasRead := g.needs[path]; wasRead {
-		return needs, nil
+		return needs
 	}
 
 	// This entry ends the search in an import cycle, which the compiler then reports.
 	g.needs[path] = false
 
-	p, err := readDevPackage(filepath.Join(g.root, folder))
-	if err != nil {
-		return false, err
-	}
-	g.needs[path], err = g.anyNeedsKubernetes(p.Imports)
-	return g.needs[path], err
+	p, isLeftOut := readDevPackage(filepath.Join(g.root, folder))
+	g.needs[path] = isLeftOut || slices.ContainsFunc(p.Imports, g.needsKubernetes)
+	return g.needs[path]
 }
 
-func readDevPackage(dir string) (*build.Package, error) {
-	return withTag(devTag).ImportDir(dir, 0)
+// readDevPackage reads the imports of a package, and reports whether devTag leaves out all of its files.
+// Other errors, such as a mistyped import, are left to the compiler, which names the file and the line.
+func readDevPackage(dir string) (p *build.Package, isLeftOut bool) {
+	p, err := withTag(devTag).ImportDir(dir, 0)
+	_, hasNoFiles := errors.AsType[*build.NoGoError](err)
+	return p, hasNoFiles && len(p.IgnoredGoFiles) > 0
 }
 
 // withTag returns the build context of this platform with a build tag.

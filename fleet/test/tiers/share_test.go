@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -65,4 +67,39 @@ func plannedTests(p plan) (names []string) {
 		}
 	}
 	return names
+}
+
+func TestImportGraphLeavesErrorsToCompiler(t *testing.T) {
+	for source, want := range map[string]bool{
+		"//go:build !devonly\n\npackage a":           true,
+		`package a; import _ "example.com/mistyped"`: false,
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "a.go"), []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		graph := importGraph{module: "example.com", root: dir, needs: map[string]bool{}}
+		if got := graph.testsNeedKubernetes(dir); got != want {
+			t.Errorf("%q needs Kubernetes: got %t, want %t", source, got, want)
+		}
+	}
+}
+
+func TestTestsBehindTagsAreRejected(t *testing.T) {
+	for source, wantError := range map[string]bool{
+		"//go:build devonly\n\npackage a; func TestA(*testing.T) {}": true,
+		"//go:build race\n\npackage a; func TestA(*testing.T) {}":    true,
+		"//go:build race\n\npackage a; const timeout = 3":            false,
+		"//go:build plan9\n\npackage a; func TestA(*testing.T) {}":   false,
+	} {
+		file := filepath.Join(t.TempDir(), "a_test.go")
+		if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := rejectHiddenTests(file); (err != nil) != wantError {
+			t.Errorf("%q: got %v, want an error: %t", source, err, wantError)
+		}
+	}
 }

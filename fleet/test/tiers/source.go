@@ -51,7 +51,7 @@ var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
 
 // load reads the packages that match the patterns.
 func load(ctx context.Context, patterns []string) ([]*pkg, error) {
-	args := append([]string{"list", "-find", "-json=ImportPath,Module,Dir,GoFiles,TestGoFiles,XTestGoFiles"}, patterns...)
+	args := append([]string{"list", "-find", "-json=ImportPath,Module,Dir,GoFiles,TestGoFiles,XTestGoFiles,IgnoredGoFiles"}, patterns...)
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
@@ -66,6 +66,7 @@ func load(ctx context.Context, patterns []string) ([]*pkg, error) {
 			ImportPath, Dir                    string
 			Module                             struct{ Path, Dir string }
 			GoFiles, TestGoFiles, XTestGoFiles []string
+			IgnoredGoFiles                     []string
 		}
 		if err := d.Decode(&listed); err != nil {
 			return nil, fmt.Errorf("go list: %w", err)
@@ -77,11 +78,14 @@ func load(ctx context.Context, patterns []string) ([]*pkg, error) {
 				return nil, err
 			}
 		}
+		for _, name := range listed.IgnoredGoFiles {
+			if err := rejectHiddenTests(filepath.Join(listed.Dir, name)); err != nil {
+				return nil, err
+			}
+		}
 
 		imports := importGraph{module: listed.Module.Path, root: listed.Module.Dir, needs: known}
-		if p.needsKubernetes, err = imports.testsNeedKubernetes(listed.Dir); err != nil {
-			return nil, fmt.Errorf("read the imports of %s: %w", p.folder, err)
-		}
+		p.needsKubernetes = imports.testsNeedKubernetes(listed.Dir)
 		packages = append(packages, p)
 	}
 	return packages, nil
@@ -127,6 +131,29 @@ func (p *pkg) readFile(name string) error {
 		// No target would run a test whose tier is declared in a helper or a subtest.
 		if isTierCall(node) && !declarations[node] {
 			return fmt.Errorf("%s: need.Tier must be the first statement of a test, with a constant such as need.Slow", files.Position(node.Pos()))
+		}
+	}
+	return nil
+}
+
+// rejectHiddenTests checks a file that the default build leaves out. If only the dev build or the race
+// detector's build has it, its tests would be in no plan, and might never run.
+func rejectHiddenTests(name string) error {
+	for _, tag := range []string{devTag, "race"} {
+		isInBuild, err := withTag(tag).MatchFile(filepath.Split(name))
+		if err != nil {
+			return err
+		}
+		if !isInBuild {
+			continue
+		}
+
+		var hidden pkg
+		if err := hidden.readFile(name); err != nil {
+			return err
+		}
+		if len(hidden.tests) > 0 {
+			return fmt.Errorf("%s: no target runs tests that need the build tag %s; move %s to a file without it", name, tag, hidden.tests[0].Test)
 		}
 	}
 	return nil
