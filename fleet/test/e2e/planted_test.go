@@ -157,6 +157,12 @@ func untroubled(t *testing.T, l *rig.Load, _ []*witness) { l.Progress(t, 500) }
 
 // dropConnections breaks everybody's connection while messages flow.
 func dropConnections(t *testing.T, l *rig.Load, witnesses []*witness) {
+	// If everybody is cut off at once, nobody publishes, and a resume has nothing to recover. So one witness first
+	// misses messages alone. It does so twice in a row, because the planted bug spares every other resume.
+	for range 2 {
+		witnesses[0].miss(t, 50)
+	}
+
 	for range 5 {
 		for _, w := range witnesses {
 			w.disconnect()

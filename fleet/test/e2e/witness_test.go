@@ -26,7 +26,9 @@ type witness struct {
 
 	epoch string        // owned by run
 	seq   atomic.Uint64 // of the message that came last
-	heard atomic.Bool   // run has joined once
+	joins atomic.Uint64 // how often run has joined
+
+	away sync.Mutex // while it is locked, run does not connect
 
 	mu   sync.Mutex // guards the field below
 	conn *transport.ClientConn
@@ -54,17 +56,38 @@ func startWitnesses(t *testing.T, l *rig.Load) []*witness {
 			runs.Go(func() { w.run(ctx) })
 		}
 	}
-	wait, stop := context.WithTimeout(t.Context(), rig.Timeout)
-	defer stop()
 	for _, w := range all {
-		rig.Eventually(t, wait, w.name+" joins", func() error {
-			if !w.heard.Load() {
-				return fmt.Errorf("%s has not answered its join", w.endpoint)
-			}
-			return nil
-		})
+		w.awaitJoins(t, 1)
 	}
 	return all
+}
+
+// awaitJoins waits until the witness has joined its room a number of times.
+func (w *witness) awaitJoins(t *testing.T, joins uint64) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+	defer cancel()
+	rig.Eventually(t, ctx, w.name+" joins", func() error {
+		if w.joins.Load() < joins {
+			return fmt.Errorf("%s has not answered its join", w.endpoint)
+		}
+		return nil
+	})
+}
+
+// miss keeps the witness disconnected while a number of messages are acknowledged, and waits until it has resumed.
+func (w *witness) miss(t *testing.T, messages int64) {
+	t.Helper()
+	joins := w.joins.Load()
+
+	func() {
+		w.away.Lock()
+		defer w.away.Unlock()
+		w.disconnect()
+		w.load.Progress(t, messages)
+	}()
+
+	w.awaitJoins(t, joins+1)
 }
 
 // disconnect drops the connection, as a broken network would.
@@ -95,7 +118,9 @@ func (w *witness) session(ctx context.Context) error {
 	}
 	dial, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+	w.away.Lock()
 	conn, err := transport.Dial(dial, w.endpoint, transport.DialOptions{})
+	w.away.Unlock()
 	if err != nil {
 		return err
 	}
@@ -107,7 +132,7 @@ func (w *witness) session(ctx context.Context) error {
 		return ctx.Err()
 	}
 	join := &wire.Join{Room: w.room}
-	if w.heard.Load() {
+	if w.joins.Load() > 0 {
 		since := w.seq.Load()
 		join.Epoch, join.Since = w.epoch, &since
 	}
@@ -152,7 +177,7 @@ func (w *witness) hear(conn *transport.ClientConn, frame *wire.ServerFrame) erro
 			w.seq.Store(joined.GetHead())
 		}
 		w.epoch = joined.GetEpoch()
-		w.heard.Store(true)
+		w.joins.Add(1)
 	case frame.GetBatch() != nil:
 		w.take(frame.GetBatch().GetEpoch(), frame.GetBatch().GetMessages())
 	case frame.GetGap() != nil:
