@@ -130,7 +130,7 @@ func votes(st *rpc.ClusterStatusResponse, n *rpc.Node) string {
 	var hasVote, awaitsVote bool
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		// If the node has responded (i >= 0), its own replica must confirm that it votes.
-		voter := slices.Contains(s.GetVoters(), n.GetId()) && (i < 0 || plan.HasVote(st.GetNodes()[i], s.GetShard()))
+		voter := slices.Contains(s.GetVoters(), n.GetId()) && (i < 0 || survey.HasVote(st.GetNodes()[i], s.GetShard()))
 		if voter {
 			hasVote = true
 		} else if slices.Contains(plan.PlannedVoters(st.GetState(), s), n.GetId()) {

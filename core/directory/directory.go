@@ -55,6 +55,19 @@ func (d *Directory) LedElsewhere(shard uint32) bool {
 	return n != nil
 }
 
+// WorksElsewhere reports whether another node, which this one can reach, has a replica of a shard without a problem. The shard
+// then has a leader, even if this node cannot reach it.
+func (d *Directory) WorksElsewhere(shard uint32) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	for _, n := range d.nodes {
+		if r := n.reports[shard]; r.GetServes() && !r.GetTroubled() {
+			return true
+		}
+	}
+	return false
+}
+
 // leading returns the other node that reports leading a shard in the highest Raft term, and its report, or nil for both.
 func (d *Directory) leading(shard uint32) (leader *node, report *rpc.ReplicaReport) {
 	d.mu.RLock()

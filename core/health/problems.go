@@ -48,6 +48,9 @@ func (m *Monitor) problems() (list []problem) {
 		case m.directory.Local(p.shard) == nil:
 			// This node has no usable replica of the shard, and only forwards its requests.
 			p.limited = true
+		case errors.Is(p.err, replica.ErrNoLeader) && m.votesWithinRegion(p.shard) && m.directory.WorksElsewhere(p.shard):
+			// The shard goes on without this voter, and no partition between regions explains that. The quorum checks on
+			// Kubernetes count every ready node as a voter, so it must not be ready.
 		case errors.Is(p.err, replica.ErrNoLeader) && !m.directory.LedElsewhere(p.shard):
 			// No reachable node leads the shard, so the problem is not specific to this node.
 			p.limited = true
@@ -79,6 +82,24 @@ func (m *Monitor) problem(shard uint32) error {
 		return ErrNoRelay
 	}
 	return nil
+}
+
+// votesWithinRegion reports whether this node is a voter of a shard, and all other voters are in its region.
+func (m *Monitor) votesWithinRegion(shard uint32) bool {
+	own := m.shards.Get(shard)
+	if own == nil {
+		return false
+	}
+
+	self := m.shards.Self()
+	votes := false
+	for _, peer := range own.Peers() {
+		if peer.Voter && shards.NodeOf(m.shards.State(), peer.ID).GetRegion() != self.GetRegion() {
+			return false
+		}
+		votes = votes || peer.Voter && peer.ID == self.GetId()
+	}
+	return votes
 }
 
 // allVotersIn reports whether the layout has all voters of a shard in one region.

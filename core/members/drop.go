@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -174,14 +174,14 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 	for _, shard := range rpc.AllShards(state, responded) {
 		number := shard.GetShard()
 		votersLeft := len(shard.GetVoters())
-		votersUp := len(plan.UpVoters(shard, stillUp))
+		votersUp := len(survey.WorkingVoters(shard, stillUp))
 		if slices.Contains(shard.GetVoters(), id) {
 			votersLeft--
 		} else if !slices.Contains(shard.GetNonvoters(), id) && !rpc.ReplicasOf(state, number).Holds(id) {
 			continue // the node has no replica of this shard
 		}
 
-		switch quorum := plan.HasQuorum(shard, responded); {
+		switch quorum := survey.HasQuorum(shard, responded); {
 		case !quorum && number == shards.ControlID:
 			return errors.New("the control shard has no quorum: start its other nodes first, or if they are lost follow the runbook lost-majority")
 		case !quorum && req.GetLost():
@@ -193,7 +193,7 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 		case votersUp <= votersLeft/2 && drill != nil:
 			return fmt.Errorf("without %s, shard %d could lose its majority during the running drill: wait until that has ended", id, number)
 		case votersUp <= votersLeft/2:
-			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, votersUp, votersLeft, number)
+			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up and follow the leader: start or repair the others first, or if they are lost follow the runbook lost-majority", id, votersUp, votersLeft, number)
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -26,28 +27,6 @@ func PlannedVoters(state *rpc.ControlState, shard *rpc.ShardStatus) []string {
 	return r.GetVoters()
 }
 
-// HasVote reports whether a node's own replica of a shard is complete and knows that it votes. node may be nil.
-func HasVote(node *rpc.NodeStatus, shard uint32) bool {
-	return slices.ContainsFunc(node.GetShards(), func(s *rpc.ShardStatus) bool {
-		return s.GetShard() == shard && !s.GetAbstains() && s.GetState() != "stopped" && slices.Contains(s.GetVoters(), node.GetNode().GetId())
-	})
-}
-
-// UpVoters returns the voters of a shard that have responded and can vote.
-func UpVoters(shard *rpc.ShardStatus, nodes []*rpc.NodeStatus) (ids []string) {
-	for _, n := range nodes {
-		if id := n.GetNode().GetId(); slices.Contains(shard.GetVoters(), id) && HasVote(n, shard.GetShard()) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
-// HasQuorum reports whether the nodes that have responded can elect a leader of a shard.
-func HasQuorum(shard *rpc.ShardStatus, nodes []*rpc.NodeStatus) bool {
-	return len(UpVoters(shard, nodes)) > len(shard.GetVoters())/2
-}
-
 // MissingVote returns an error if a shard still needs the vote of the node self. A shard that is only moving to that node
 // does not need its vote while the old voters remain.
 //
@@ -61,7 +40,7 @@ func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.No
 
 	// Ignore this node's replicas that cannot vote yet. While they replay the log, they report outdated lists of voters.
 	current := &rpc.NodeStatus{Node: self.GetNode(), Shards: slices.DeleteFunc(slices.Clone(self.GetShards()), func(s *rpc.ShardStatus) bool {
-		return rpc.ReplicasOf(state, s.GetShard()) != nil && !HasVote(self, s.GetShard())
+		return rpc.ReplicasOf(state, s.GetShard()) != nil && !survey.HasVote(self, s.GetShard())
 	})}
 
 	for _, shard := range rpc.AllShards(state, append(slices.Clip(others), current)) {
@@ -69,7 +48,7 @@ func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.No
 		voters := slices.DeleteFunc(slices.Clone(shard.GetVoters()), removed)
 		beingRefilled := replacesOldID && !rpc.ReplicasOf(state, shard.GetShard()).GetSettled()
 		switch needed := slices.Contains(planned, id); {
-		case HasVote(self, shard.GetShard()):
+		case survey.HasVote(self, shard.GetShard()):
 			// The node already votes in this shard.
 		case needed && slices.Contains(voters, id):
 			return fmt.Errorf("shard %d: this node does not have all its data yet", shard.GetShard())

@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -26,7 +27,7 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 		return nil, err
 	}
 	for _, shard := range rpc.AllShards(state, nodes) {
-		if shard.GetShard() == id && (shard.GetLeader() != "" || plan.HasQuorum(shard, nodes)) {
+		if shard.GetShard() == id && (shard.GetLeader() != "" || survey.HasQuorum(shard, nodes)) {
 			return nil, protocol.Errorf(protocol.Forbidden, "shard %d has a leader or a quorum, so it needs no recovery: see barrage core status", id)
 		}
 	}

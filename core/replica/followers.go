@@ -34,6 +34,18 @@ func (s *Shard) member(term uint64, p Peer) election.Member {
 	}
 }
 
+// notFollowing returns the voters that this leader cannot count on, because they do not answer its heartbeats, or have lacked
+// entries for too long. A new leader counts on every voter until it has learned otherwise.
+func (s *Shard) notFollowing(term uint64, voters []string, now time.Time) (ids []string) {
+	for _, id := range voters {
+		follower := s.followers.Get(term, id)
+		if follower.Unreachable || follower.Lag(now) > maxVoterLag*s.node.unit() {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 func peerOf(m election.Member) Peer { return Peer{ID: m.ID, Address: m.Address, Voter: m.Voter} }
 
 func hasID(id string) func(election.Member) bool {

@@ -110,6 +110,9 @@ const (
 	// behindAfter is the lag from which a replica is behind. A follower may hear of a commit only after two
 	// commitTimeouts. A longer heartbeat does not change it: viewers wait just as long.
 	behindAfter = 3 * time.Second
+	// maxVoterLag is how far a voter's log may lag, in units of Node.unit, before its leader no longer counts on it. It is well
+	// above behindAfter, so that a burst of load does not change what the cluster is said to survive.
+	maxVoterLag = 10
 	// writeTimesLast is for how long slow writes count, if no other write follows.
 	writeTimesLast = 10 * time.Second
 

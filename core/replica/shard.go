@@ -331,6 +331,7 @@ func (s *Shard) Status() *rpc.ShardStatus {
 	switch s.raftState() {
 	case raft.Leader:
 		status.State = "leader"
+		status.NotFollowing = s.notFollowing(status.Term, status.Voters, time.Now())
 	case raft.Candidate:
 		status.State = "candidate"
 	case raft.Follower:

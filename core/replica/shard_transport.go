@@ -31,6 +31,8 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	if raftnet.IsHeartbeat(args) {
 		// Wait until the heartbeat is due before encoding it. Otherwise a follower that has just started would get an old index.
 		t.AwaitHeartbeat(id)
+		t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) { f.ObserveLeader(t.shard.AppliedIndex(), time.Now()) })
+
 		beat := *args
 		beat.Leader = t.shard.encodeHeartbeat(args.Term, id) //nolint:staticcheck // see shardTransport
 		err := t.Transport.AppendEntries(id, target, &beat, resp)

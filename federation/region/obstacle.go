@@ -31,11 +31,10 @@ func (v *View) obstacles(r *Region) (list []Obstacle) {
 
 	activeRegions, edges := 0, 0     // active regions, and edges in them
 	regionOf := map[string]*Region{} // region of each node, by id
-	reachable := map[string]bool{}   // by node id
 	for i := range v.Regions {
 		other := &v.Regions[i]
 		for _, n := range other.Nodes {
-			regionOf[n.ID], reachable[n.ID] = other, n.Reachable
+			regionOf[n.ID] = other
 		}
 		if other == r || other.State != rpc.RegionActive || len(other.Nodes)+len(other.Edges) == 0 {
 			continue
@@ -51,11 +50,11 @@ func (v *View) obstacles(r *Region) (list []Obstacle) {
 		list = append(list, Obstacle{Kind: NoEdge, Message: "the other active regions have no edge, so its clients could not connect anywhere; start edges there first"})
 	}
 
-	return append(list, v.shardObstacles(r, regionOf, reachable)...)
+	return append(list, v.shardObstacles(r, regionOf)...)
 }
 
-// shardObstacles describes the shards that depend on the voters in r. The keys of both maps are node ids.
-func (v *View) shardObstacles(r *Region, regionOf map[string]*Region, reachable map[string]bool) (list []Obstacle) {
+// shardObstacles describes the shards that depend on the voters in r. The keys of regionOf are node ids.
+func (v *View) shardObstacles(r *Region, regionOf map[string]*Region) (list []Obstacle) {
 	var leaderless, withoutQuorum []uint32
 	var placements []string // that have all voters of a shard here
 	for _, s := range v.Shards {
@@ -64,7 +63,7 @@ func (v *View) shardObstacles(r *Region, regionOf map[string]*Region, reachable 
 			switch home := regionOf[id]; {
 			case home == r:
 				here++
-			case home != nil && home.State == rpc.RegionActive && reachable[id]:
+			case home != nil && home.State == rpc.RegionActive && slices.Contains(s.working, id):
 				remaining++
 			}
 		}

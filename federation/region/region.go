@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -74,6 +75,8 @@ type Shard struct {
 	// placement names the shard's placement if that limits it to some nodes. It is empty for control, and for a shard
 	// that every node has.
 	placement string
+	// working is the result of survey.WorkingVoters.
+	working []string
 }
 
 // regionsByName contains the regions of a view while it is being built.
@@ -219,6 +222,7 @@ func shardsOf(state *rpc.ControlState, responses []*rpc.NodeStatus, regionOf map
 		}
 		shards = append(shards, Shard{
 			placement: placement,
+			working:   survey.WorkingVoters(s, responses),
 			Shard:     s.GetShard(), Leader: s.GetLeader(), Region: regionOf[s.GetLeader()], Rooms: s.GetRooms(),
 			Voters: append([]string{}, s.GetVoters()...), Learners: append([]string{}, s.GetNonvoters()...),
 		})

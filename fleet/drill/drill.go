@@ -384,7 +384,7 @@ func (d *drill) endOutage(ctx context.Context) string {
 	return fmt.Sprintf("the link between %s and %s is restored", operator.Printable(d.name), operator.Printable(d.other))
 }
 
-// awaitNodes waits until every node responds again.
+// awaitNodes waits until every node responds again, and follows its leaders.
 func (d *drill) awaitNodes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, returnTimeout)
 	defer cancel()
@@ -392,7 +392,7 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 		requestCtx, stop := context.WithTimeout(ctx, d.Timeout)
 		clusterStatus, err := d.rpc.ClusterStatus(requestCtx, &rpc.StatusRequest{})
 		stop()
-		if err == nil && len(clusterStatus.GetUnreachable()) == 0 {
+		if err == nil && survey.FitForDrill(clusterStatus) == nil {
 			d.logf("every core node responds again")
 			return nil
 		}
@@ -402,6 +402,9 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 		}
 		if err != nil {
 			return fmt.Errorf("%w: there is still no status after %v: %w", ErrMissed, human.Duration(returnTimeout), rpc.Explain(err, d.Server))
+		}
+		if len(clusterStatus.GetUnreachable()) == 0 {
+			return fmt.Errorf("%w: a voter still does not follow its leader after %v; see barrage status", ErrMissed, human.Duration(returnTimeout))
 		}
 		return fmt.Errorf("%w: %s still cannot be reached after %v; see barrage core status", ErrMissed, strings.Join(clusterStatus.GetUnreachable(), ", "), human.Duration(returnTimeout))
 	}

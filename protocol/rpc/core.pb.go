@@ -6040,6 +6040,8 @@ type ShardStatus struct {
 	Checksum      []byte                 `protobuf:"bytes,17,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	Abstains      bool                   `protobuf:"varint,55,opt,name=abstains,proto3" json:"abstains,omitempty"`                    // its log is empty or may have lost entries, so it does not vote
 	AppliedMs     int64                  `protobuf:"varint,56,opt,name=applied_ms,json=appliedMs,proto3" json:"applied_ms,omitempty"` // wall-clock time of the last applied entry of a room shard
+	// Only from the leader: the voters that do not answer its heartbeats, or have long lacked entries. 0.5.0 sets none.
+	NotFollowing  []string `protobuf:"bytes,57,rep,name=not_following,json=notFollowing,proto3" json:"not_following,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6205,6 +6207,13 @@ func (x *ShardStatus) GetAppliedMs() int64 {
 		return x.AppliedMs
 	}
 	return 0
+}
+
+func (x *ShardStatus) GetNotFollowing() []string {
+	if x != nil {
+		return x.NotFollowing
+	}
+	return nil
 }
 
 type NodeStatus struct {
@@ -7643,7 +7652,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03put\x18\x01 \x01(\v2\x19.barrage.rpc.v1.PutFilterH\x00R\x03put\x12\x14\n" +
 	"\x04data\x18\x02 \x01(\fH\x00R\x04dataB\a\n" +
 	"\x05frame\"\x0f\n" +
-	"\rStatusRequest\"\x9a\x04\n" +
+	"\rStatusRequest\"\xbf\x04\n" +
 	"\vShardStatus\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -7666,7 +7675,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\bchecksum\x18\x11 \x01(\fR\bchecksum\x12\x1a\n" +
 	"\babstains\x187 \x01(\bR\babstains\x12\x1d\n" +
 	"\n" +
-	"applied_ms\x188 \x01(\x03R\tappliedMs\"\xac\x05\n" +
+	"applied_ms\x188 \x01(\x03R\tappliedMs\x12#\n" +
+	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xac\x05\n" +
 	"\n" +
 	"NodeStatus\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x18\n" +

@@ -24,6 +24,41 @@ type Follower struct {
 	Heartbeats      uint64    // how many it was sent
 	Unreachable     bool      // the latest heartbeat got no response
 	Unfit           bool      // it asks not to be made the leader
+
+	// Two positions of the leader, from which Lag is computed.
+	reached, target position
+}
+
+// A position is the last index that the leader had applied at some time.
+type position struct {
+	index uint64
+	at    time.Time
+}
+
+// ObserveLeader notes the last index that the leader has applied. The leader calls it before each heartbeat.
+func (f *Follower) ObserveLeader(applied uint64, now time.Time) {
+	current := position{index: applied, at: now}
+	switch {
+	case f.target.at.IsZero(): // the term has just begun
+		f.reached = current
+		f.target = current
+	case f.Match >= f.target.index:
+		f.reached = f.target
+		f.target = current
+	case f.Unreachable: // when it returns, it must fetch all that it has missed
+		f.target = current
+	}
+}
+
+// Lag returns the age of the newest position of the leader that the follower's log is known to have reached.
+func (f *Follower) Lag(now time.Time) time.Duration {
+	switch {
+	case f.target.at.IsZero():
+		return 0
+	case f.Match >= f.target.index:
+		return now.Sub(f.target.at)
+	}
+	return now.Sub(f.reached.at)
 }
 
 // Update updates a follower, unless a later term has begun.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/gitops/quorum"
 	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -69,15 +70,20 @@ func Voters(now, target Layout, l Live) (s quorum.State) {
 	}
 
 	for _, shard := range l.shards() {
+		working := survey.WorkingVoters(shard, l.Core.GetNodes())
 		voters := slices.Clone(shard.GetVoters())
+		var notFollowing []string
 		for i, id := range voters {
 			voters[i] = nameOf(id)
 			// A node that has joined again has a new id, and cannot vote for its old one.
 			if node := l.status(voters[i]); node != nil && node.GetNode().GetId() != id {
 				voters[i] = "the former member " + id
 			}
+			if !slices.Contains(working, id) {
+				notFollowing = append(notFollowing, voters[i])
+			}
 		}
-		s.Shards = append(s.Shards, quorum.Shard{ID: shard.GetShard(), Voters: voters})
+		s.Shards = append(s.Shards, quorum.Shard{ID: shard.GetShard(), Voters: voters, NotFollowing: notFollowing})
 	}
 	return s
 }
@@ -109,10 +115,11 @@ func (l Live) health(node string, podHealth quorum.Health, stopping bool) quorum
 	return quorum.Down
 }
 
-// votesIn returns the shards whose majority may depend on a node. A replica that is slow or behind still votes.
+// votesIn returns the shards whose majority may depend on a node. A replica that is slow or a little behind still votes.
 func (l Live) votesIn(node string) (shards []uint32) {
-	for _, s := range l.status(node).GetShards() {
-		if s.GetLeader() != "" && s.GetState() != "stopped" && s.GetState() != "learner" && !s.GetAbstains() {
+	id := l.status(node).GetNode().GetId()
+	for _, s := range l.shards() {
+		if s.GetLeader() != "" && slices.Contains(survey.WorkingVoters(s, l.Core.GetNodes()), id) {
 			shards = append(shards, s.GetShard())
 		}
 	}

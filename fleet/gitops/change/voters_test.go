@@ -56,6 +56,7 @@ func TestVotersCombineCoreAndPods(t *testing.T) {
 func TestPartlyBrokenVoters(t *testing.T) {
 	c := must(New(input("sha256:1", "sha256:2")))
 	// Each word is a node, and each letter its replica of a shard: leader, follower, behind or stopped.
+	// A candidate has lost its leader, but its node stays ready, as it may with placements.
 	for nodes, want := range map[string]string{
 		"fsf fsf lsl": "",
 		"fbf fbf lll": "",
@@ -64,6 +65,8 @@ func TestPartlyBrokenVoters(t *testing.T) {
 		"fsf ffs lll": "shard 2", // it depends on the first node
 		"ssf sfs sll": "could cost a shard",
 		"fff fbf lll": "core-eu-1-1", // a ready voter waits for one that is not
+		"fff fcf lll": "core-eu-1-1 does not follow the leader",
+		"fcf fff lll": "",
 		"fbf sss lll": "core-eu-1-1 is down",
 	} {
 		live := healthy(c, "learner-us-1-0")
@@ -78,6 +81,9 @@ func TestPartlyBrokenVoters(t *testing.T) {
 					s.State = "leader"
 				case 'b':
 					s.Problem = "behind"
+				case 'c':
+					s.State = "candidate"
+					s.Leader = ""
 				case 's':
 					s.State, s.Leader, s.Problem = "stopped", "", "stopped"
 				}

@@ -32,6 +32,8 @@ type Voter struct {
 	Listed   bool     // its pod was seen, so Restarts shows whether it has been replaced
 	Stopping bool     // its pod has been deleted, but still exists
 	VotesIn  []uint32 // the shards of a Degraded voter that still have its vote
+
+	notFollowing bool // set by votersOf, for one shard
 }
 
 // Unready reports whether the voter is known not to be ready.
@@ -46,8 +48,9 @@ func (v Voter) covers(restarting Voter, shards []uint32) bool {
 
 // A Shard has the names of its voters. Those that State.Voters lacks have an unknown health.
 type Shard struct {
-	ID     uint32
-	Voters []string
+	ID           uint32
+	Voters       []string
+	NotFollowing []string // the voters that do not follow its leader, even if they are ready
 }
 
 // State is what is known about core before a change.
@@ -128,6 +131,7 @@ func (s State) votersOf(shard Shard) []Voter {
 		if at := slices.IndexFunc(s.Voters, func(v Voter) bool { return v.Name == name }); at >= 0 {
 			voters[i] = s.Voters[at]
 		}
+		voters[i].notFollowing = slices.Contains(shard.NotFollowing, name)
 	}
 	return voters
 }
@@ -145,6 +149,8 @@ func absences(voters []Voter, restarting Voter, shards []uint32, busy []string) 
 			reasons = append(reasons, v.Name+" is not known to be ready")
 		case v.Health == Degraded && !v.covers(restarting, shards):
 			reasons = append(reasons, v.Name+" is not ready")
+		case v.notFollowing:
+			reasons = append(reasons, v.Name+" does not follow the leader")
 		case !countedGroups[v.Group] && slices.Contains(busy, v.Group):
 			countedGroups[v.Group] = true
 			reasons = append(reasons, v.Group+" is being updated")

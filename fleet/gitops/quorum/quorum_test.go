@@ -13,7 +13,7 @@ func state(voters, shards string) (s State) {
 		s.Voters = append(s.Voters, Voter{Name: word[:2], Group: word[:1], Health: health, Restarts: word[2:] != "="})
 	}
 	for i, shard := range strings.Fields(shards) {
-		s.Shards = append(s.Shards, Shard{uint32(i), strings.Split(shard, ",")})
+		s.Shards = append(s.Shards, Shard{ID: uint32(i), Voters: strings.Split(shard, ",")})
 	}
 	return s
 }

@@ -76,7 +76,8 @@ func (s Summary) Healthy() bool {
 // List returns the problems of a cluster: first the symptoms, and then their possible causes. The result is never nil.
 func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
-	for _, text := range survey.BadLinks(st) {
+	badLinks := survey.BadLinks(st)
+	for _, text := range badLinks {
 		l.add("", "", ReplicaMissing.Because("%s", text))
 	}
 
@@ -87,6 +88,9 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	if st.GetState().GetCluster() != "" {
 		l.excuseFollowers(st)
 		l.addShards(st)
+		if len(badLinks) == 0 { // otherwise they are the likely cause
+			l.addVotersNotFollowing(st)
+		}
 		l.addEdges(st)
 		l.addAccessSettings(st)
 		l.addMachines(st.GetState())
@@ -179,6 +183,24 @@ func (l *list) addShards(st *rpc.ClusterStatusResponse) {
 		kind = LostZone
 	}
 	l.add("", "", kind.Because("too few voters can be reached, so these shards accept no writes: %s", shardNames(lost)))
+}
+
+// addVotersNotFollowing reports the voters that their leader does not count on, unless a problem of either node explains it.
+// Such a voter may see nothing wrong itself.
+func (l *list) addVotersNotFollowing(st *rpc.ClusterStatusResponse) {
+	hasProblem := func(id string) bool {
+		return slices.ContainsFunc(*l, func(item Item) bool { return item.Source == CoreNodeSource+id })
+	}
+
+	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		for _, id := range shard.GetNotFollowing() {
+			node := survey.Node(st.GetNodes(), id)
+			if node != nil && !hasProblem(id) && !hasProblem(shard.GetLeader()) {
+				l.add(node.GetNode().GetRegion(), CoreNodeSource+id, ReplicaBehind.Because(
+					"it responds, but does not follow %s, the leader of shard %s, so it does not count as a voter", shard.GetLeader(), survey.ShardName(shard.GetShard())))
+			}
+		}
+	}
 }
 
 func (l *list) addEdges(st *rpc.ClusterStatusResponse) {

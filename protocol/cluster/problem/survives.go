@@ -11,16 +11,19 @@ import (
 )
 
 // Survives completes the sentence "The cluster survives ...". It describes the weakest shard, and counts only the voters
-// that work now.
+// that work now: see survey.WorkingVoters.
 func Survives(st *rpc.ClusterStatusResponse) string {
 	all := survey.WithRelayed(st)
-	text := survivesWithSoundLinks(all)
 
 	// A voter behind a bad link works, but it may be unable to form a quorum with the voters that remain.
-	if _, lost := splitByQuorum(all); len(lost) == 0 && text != survivesWithSoundLinks(st) {
+	working, lost := splitByQuorum(all)
+	isVoter := func(relayed *rpc.RelayedStatus) bool {
+		return slices.ContainsFunc(working, func(s *rpc.ShardStatus) bool { return survey.HasVote(relayed.GetStatus(), s.GetShard()) })
+	}
+	if len(lost) == 0 && slices.ContainsFunc(st.GetRelayed(), isVoter) {
 		return "perhaps no further loss, because a link between core nodes is slow or cut"
 	}
-	return text
+	return survivesWithSoundLinks(all)
 }
 
 func survivesWithSoundLinks(st *rpc.ClusterStatusResponse) string {
@@ -29,10 +32,16 @@ func survivesWithSoundLinks(st *rpc.ClusterStatusResponse) string {
 		return "nothing yet: this core node is not a member of a cluster"
 	}
 
-	// Rooms still accept messages if control and their own shard have a quorum.
+	// Until an election has ended, it is not known which voters will follow the winner.
 	working, lost := splitByQuorum(st)
+	leaderless := slices.DeleteFunc(slices.Clone(working), func(s *rpc.ShardStatus) bool { return survey.HasLeader(s, st.GetNodes()) })
+	if len(leaderless) > 0 && !slices.ContainsFunc(lost, isControl) {
+		return fmt.Sprintf("nothing for now: some shards (%s) have no leader, so they accept no writes", shardNames(leaderless))
+	}
+
+	// Rooms still accept messages if control and their own shard have a quorum.
 	if len(lost) > 0 && len(working) > 1 && slices.ContainsFunc(working, isControl) {
-		return fmt.Sprintf("only in part: some shards (%s) accept no writes. The others work, and survive %s", shardNames(lost), weakestSurvives(st, working))
+		return fmt.Sprintf("only in part: some shards (%s) accept no writes. The others work", shardNames(lost))
 	}
 	return weakestSurvives(st, shards)
 }
@@ -44,14 +53,14 @@ func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) s
 	down := 0                // how many voters it has lost already
 	survivingRegionLoss := 0 // how many shards would survive the loss of any one region
 	for _, s := range shards {
-		working := workingVoters(st, s)
+		working := survey.WorkingVoters(s, st.GetNodes())
 		n := spareVoters(s, working)
 		if n < spare {
 			weakest = s
 			spare = n
 			down = len(s.GetVoters()) - len(working)
 		}
-		if n >= largestRegion(working) {
+		if n >= largestRegion(st, working) {
 			survivingRegionLoss++
 		}
 	}
@@ -89,13 +98,13 @@ func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) s
 	return text
 }
 
-// splitByQuorum returns the shards in which a majority of the voters works, and the others.
+// splitByQuorum returns the shards that could elect a leader, and the others.
 func splitByQuorum(st *rpc.ClusterStatusResponse) (working, lost []*rpc.ShardStatus) {
 	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
-		if spareVoters(shard, workingVoters(st, shard)) < 0 {
-			lost = append(lost, shard)
-		} else {
+		if survey.HasQuorum(shard, st.GetNodes()) {
 			working = append(working, shard)
+		} else {
+			lost = append(lost, shard)
 		}
 	}
 	return working, lost
@@ -111,30 +120,18 @@ func shardNames(shards []*rpc.ShardStatus) string {
 	return strings.Join(names, ", ")
 }
 
-// workingVoters returns the voters of a shard that respond and can vote.
-func workingVoters(st *rpc.ClusterStatusResponse, shard *rpc.ShardStatus) (working []*rpc.Node) {
-	for _, id := range shard.GetVoters() {
-		n := survey.Node(st.GetNodes(), id)
-		if slices.ContainsFunc(n.GetShards(), func(s *rpc.ShardStatus) bool {
-			return s.GetShard() == shard.GetShard() && !s.GetAbstains() && s.GetState() != "stopped"
-		}) {
-			working = append(working, n.GetNode())
-		}
-	}
-	return working
-}
-
 // spareVoters returns how many more voters a shard can lose. It is negative if the shard has no majority.
-func spareVoters(shard *rpc.ShardStatus, working []*rpc.Node) int {
+func spareVoters(shard *rpc.ShardStatus, working []string) int {
 	return len(working) - (len(shard.GetVoters())/2 + 1)
 }
 
-// largestRegion returns the highest number of nodes that are in one region.
-func largestRegion(nodes []*rpc.Node) (largest int) {
+// largestRegion returns the highest number of these nodes that are in one region.
+func largestRegion(st *rpc.ClusterStatusResponse, ids []string) (largest int) {
 	counts := map[string]int{}
-	for _, n := range nodes {
-		counts[n.GetRegion()]++
-		largest = max(largest, counts[n.GetRegion()])
+	for _, id := range ids {
+		region := survey.Node(st.GetNodes(), id).GetNode().GetRegion()
+		counts[region]++
+		largest = max(largest, counts[region])
 	}
 	return largest
 }

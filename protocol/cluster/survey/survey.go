@@ -65,11 +65,20 @@ func ShardName(shard uint32) string {
 	return fmt.Sprint(shard)
 }
 
-// FitForDrill returns an error if a node is down. Control's own check of the quorum counts
+// FitForDrill returns an error if a node is down, or a voter does not work. Control's own check of the quorum counts
 // every member as up.
 func FitForDrill(st *rpc.ClusterStatusResponse) error {
 	if missing := st.GetUnreachable(); len(missing) > 0 {
 		return fmt.Errorf("%s cannot be reached: fix that before you start a drill", strings.Join(missing, ", "))
+	}
+
+	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		working := WorkingVoters(shard, st.GetNodes())
+		for _, id := range shard.GetVoters() {
+			if !slices.Contains(working, id) {
+				return fmt.Errorf("%s does not follow the leader of shard %s: fix that before you start a drill", id, ShardName(shard.GetShard()))
+			}
+		}
 	}
 	return nil
 }
