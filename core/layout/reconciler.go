@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/peers"
@@ -27,14 +28,12 @@ type Reconciler struct {
 	log     *slog.Logger
 	scrubs  chan struct{} // capacity 1: the coordinator has requested a scrub
 
-	closedShards []uint32 // replaced shards whose data is still kept; owned by Run
-
 	mu              sync.Mutex // guards the fields below
-	cleanRevision   uint64     // the newest layout revision whose unwanted replicas are all deleted
 	filesVersion    uint64     // increases whenever deleted data may remain: at the start, a deletion or a split
 	countedSplit    uint64     // the newest split that has increased filesVersion
 	scrubbedVersion uint64     // filesVersion at the start of the last successful scrub
-	lastErr         error      // the error of the last deletion or scrub, or nil
+	deleteErr       error      // the error of the last attempt to delete the unwanted replicas, or nil
+	scrubErr        error      // the error of the last scrub, or nil
 }
 
 // NewReconciler returns a Reconciler. catchUp waits until this node has all that control has committed.
@@ -42,36 +41,52 @@ func NewReconciler(node *replica.Node, set *shards.Set, pool *peers.Pool, catchU
 	return &Reconciler{node: node, shards: set, space: newSpaceCheck(pool), catchUp: catchUp, log: log, scrubs: make(chan struct{}, 1), filesVersion: 1}
 }
 
-// Run follows the layout until ctx ends.
+// Run compares the node's replicas with the layout whenever either changes, until ctx ends. The layout alone is not
+// enough: a replica that is behind may apply a split, and so create a shard, long after the layout has moved that shard.
 func (rec *Reconciler) Run(ctx context.Context) {
 	var scrubbing sync.WaitGroup
 	defer scrubbing.Wait()
 	scrubbing.Go(func() { rec.scrubOnRequest(ctx) })
 
-	var reconciledRevision uint64
-	for backoff := minBackoff; ; {
-		state, changed := rec.shards.Watch()
-		wait := checkEvery
-		if revision := state.GetLayout().GetRevision(); revision != reconciledRevision {
-			deleteErr := rec.deleteUnwanted(ctx, state)
-			openErr := rec.openWanted(state)
-			if err := errors.Join(deleteErr, openErr); err == nil {
-				reconciledRevision = revision
-				backoff = minBackoff
-			} else {
-				// Warn once, when the backoff reaches its limit.
-				if backoff < maxBackoff && 2*backoff >= maxBackoff && ctx.Err() == nil {
-					rec.log.Warn("this node does not have the replicas of the layout yet; retrying", "error", err)
-				}
-				wait = backoff
-				backoff = min(2*backoff, maxBackoff)
+	for backoff := minBackoff; ctx.Err() == nil; {
+		_, stateChanged := rec.shards.Watch()
+		_, replicaAdded := rec.node.Inventory()
+
+		deleteErr := rec.deleteUnwanted(ctx)
+		openErr := rec.openWanted(rec.state())
+		rec.mu.Lock()
+		rec.deleteErr = deleteErr
+		rec.mu.Unlock()
+
+		var retry <-chan time.Time
+		if err := errors.Join(deleteErr, openErr); err == nil {
+			backoff = minBackoff
+		} else {
+			// Warn once, when the backoff reaches its limit.
+			if backoff < maxBackoff && 2*backoff >= maxBackoff && ctx.Err() == nil {
+				rec.log.Warn("this node does not have the replicas of the layout yet; retrying", "error", err)
 			}
+			retry = time.After(backoff)
+			backoff = min(2*backoff, maxBackoff)
+
+			// A deletion opens its replica first. If it keeps failing, that must not cut the backoff short.
+			replicaAdded = nil
 		}
 
-		if !sleep(ctx, wait, changed) {
-			return
+		select {
+		case <-ctx.Done():
+		case <-stateChanged:
+		case <-replicaAdded:
+		case <-retry:
 		}
 	}
+}
+
+// state returns the newest state, straight from control's state machine. The copy in shards.Set lags slightly behind, so it
+// may still want a replica that has just been deleted.
+func (rec *Reconciler) state() (state *rpc.ControlState) {
+	rec.shards.ViewControl(func(c *control.Control) { state = c.State() })
+	return state
 }
 
 func (rec *Reconciler) openWanted(state *rpc.ControlState) (err error) {
@@ -79,8 +94,8 @@ func (rec *Reconciler) openWanted(state *rpc.ControlState) (err error) {
 		if !r.Holds(rec.shards.Self().GetId()) || rec.node.Shard(r.GetShard()) != nil {
 			continue
 		}
-		if parent := rec.pendingParent(state, r.GetShard()); parent != nil {
-			err = errors.Join(err, fmt.Errorf("shard %d comes from shard %d, which has not come to the split here", r.GetShard(), parent.ID()))
+		if pending := rec.pendingSplit(state, r.GetShard()); pending != nil {
+			err = errors.Join(err, fmt.Errorf("open shard %d: %w", r.GetShard(), pending))
 		} else if _, openErr := rec.node.OpenShard(r.GetShard()); openErr != nil {
 			err = errors.Join(err, fmt.Errorf("open shard %d: %w", r.GetShard(), openErr))
 		}
@@ -88,29 +103,49 @@ func (rec *Reconciler) openWanted(state *rpc.ControlState) (err error) {
 	return err
 }
 
-// pendingParent returns a local replica of an ancestor of shard id that has not applied its split yet, or nil. Applying
-// the split gives the new shard its initial state, so the shard must not be opened before that.
-func (rec *Reconciler) pendingParent(state *rpc.ControlState, id uint32) *replica.Shard {
-	for _, split := range slices.Backward(state.GetRoutes().GetCuts()) {
-		if split.GetSplit() && split.GetTo() == id {
-			if parent := rec.node.Shard(split.GetFrom()); parent != nil && shards.LastSplit(parent) < split.GetId() {
-				return parent
-			}
-			// The parent may itself come from a split that is still pending on this node.
-			id = split.GetFrom()
-		}
+// pendingSplit returns an error if this node has a replica of an ancestor of shard id that has not applied its split yet.
+// Applying the split creates the shard. Before that, the shard must not be opened, and does not count as deleted.
+func (rec *Reconciler) pendingSplit(state *rpc.ControlState, id uint32) error {
+	splits := state.GetRoutes().GetCuts()
+	i := slices.IndexFunc(splits, func(split *rpc.Cut) bool { return split.GetSplit() && split.GetTo() == id })
+	if i < 0 {
+		return nil
+	}
+	parentID := splits[i].GetFrom()
+
+	// Look at the older ancestors first. If one of them applies its split meanwhile, its child is then in the inventory.
+	if err := rec.pendingSplit(state, parentID); err != nil {
+		return err
+	}
+
+	stored, _ := rec.node.Inventory()
+	parent := rec.node.Shard(parentID)
+	isBehind := parent != nil && shards.LastSplit(parent) < splits[i].GetId()
+	isOpening := parent == nil && slices.Contains(stored, parentID) && !rpc.Obsolete(state, parentID)
+	if isBehind || isOpening {
+		return errSplitPending(parentID)
 	}
 	return nil
 }
 
+func errSplitPending(parent uint32) error {
+	return fmt.Errorf("its replica of shard %d has not applied the split yet", parent)
+}
+
+// unwanted returns the replicas that this node must delete or stop.
 func (rec *Reconciler) unwanted(state *rpc.ControlState) (ids []uint32) {
 	self := rec.shards.Self().GetId()
 	if shards.NodeOf(state, self) == nil { // a removed node keeps its data, which a recovery may need
 		return nil
 	}
-	for _, shard := range rec.node.Shards() {
-		if r := rpc.ReplicasOf(state, shard.ID()); r != nil && !r.Holds(self) || rpc.Obsolete(state, shard.ID()) {
-			ids = append(ids, shard.ID())
+
+	stored, _ := rec.node.Inventory()
+	for _, id := range stored {
+		r := rpc.ReplicasOf(state, id)
+		hasMoved := r != nil && !r.Holds(self)
+		isKeptStopped := rec.node.Shard(id) == nil && awaitsSuccessor(state, id)
+		if hasMoved || rpc.Obsolete(state, id) && !isKeptStopped {
+			ids = append(ids, id)
 		}
 	}
 	return ids
@@ -118,53 +153,41 @@ func (rec *Reconciler) unwanted(state *rpc.ControlState) (ids []uint32) {
 
 // deleteUnwanted deletes the replicas that the layout does not give this node. It first catches up with control's leader,
 // because after a power loss this node's state may be from before it was given a shard.
-func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlState) (err error) {
-	defer func() {
-		rec.mu.Lock()
-		defer rec.mu.Unlock()
-		rec.lastErr = err
-		if err == nil {
-			rec.cleanRevision = state.GetLayout().GetRevision()
-		}
-	}()
-
-	// The replicas that were kept for a recovery can go once their successors have all voters.
-	for i, id := range slices.Backward(rec.closedShards) {
-		if !awaitsSuccessor(state, id) {
-			if _, err := rec.node.OpenShard(id); err != nil { // deleting a shard needs its Raft term, so it must be open
-				return fmt.Errorf("open shard %d: %w", id, err)
-			}
-			rec.closedShards = slices.Delete(rec.closedShards, i, i+1)
-		}
-	}
-
-	if len(rec.unwanted(state)) == 0 {
+func (rec *Reconciler) deleteUnwanted(ctx context.Context) error {
+	if len(rec.unwanted(rec.state())) == 0 {
 		return nil
 	}
 	if err := rec.catchUp(ctx); err != nil {
 		return err
 	}
-	rec.shards.ViewControl(func(c *control.Control) { state = c.State() })
 
+	state := rec.state()
 	for _, id := range rec.unwanted(state) {
 		if awaitsSuccessor(state, id) {
 			if err := rec.node.CloseShard(id); err != nil {
 				return fmt.Errorf("close shard %d: %w", id, err)
 			}
-			rec.closedShards = append(rec.closedShards, id)
 			rec.log.Info("stopped a replica of a recovered shard; its data is kept until the new shard has all its voters", "shard", id)
 			continue
 		}
 
+		// CleanUp holds no lock against a deletion. So the need for a scrub is noted before the replica disappears, and
+		// again afterwards for a scrub that began in between.
+		rec.noteLeftovers()
 		if err := rec.node.DeleteShard(id); err != nil {
 			return fmt.Errorf("delete shard %d: %w", id, err)
 		}
-		rec.mu.Lock()
-		rec.filesVersion++
-		rec.mu.Unlock()
+		rec.noteLeftovers()
 		rec.log.Info("deleted a replica that has moved to other nodes or was replaced", "shard", id)
 	}
 	return nil
+}
+
+// noteLeftovers records that the files may contain deleted data.
+func (rec *Reconciler) noteLeftovers() {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.filesVersion++
 }
 
 // awaitsSuccessor reports whether a recovery has replaced a shard with a new one that does not have all its voters yet.
@@ -179,34 +202,52 @@ func awaitsSuccessor(state *rpc.ControlState, shard uint32) bool {
 // CleanUp reports whether this node has deleted the replicas that the layout no longer assigns to it. With req.Scrub, it
 // also starts a scrub if one is needed. It waits for neither: the coordinator polls until the result is empty.
 func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc.StepResult, error) {
+	// The pending splits are checked before the replicas, so that a split that is applied meanwhile shows in one of them.
+	state := rec.state()
+	pending := rec.splitBeforeDeletion(state)
+	hasUnwanted := len(rec.unwanted(state)) > 0
+
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-
-	state := rec.shards.State()
 	if split := rpc.NewestReshard(state); split != rec.countedSplit {
 		rec.countedSplit = split
-		rec.filesVersion = rec.filesVersion + 1
+		rec.filesVersion++
 	}
 
-	res := &rpc.StepResult{}
 	switch {
-	case rec.cleanRevision < req.GetRevision() || state.GetLayout().GetRevision() < req.GetRevision() || len(rec.unwanted(state)) > 0:
-		res.Waiting = "deleting"
+	case state.GetLayout().GetRevision() < req.GetRevision() || hasUnwanted:
+		return waitingFor("deleting", rec.deleteErr), nil
+	case pending != nil:
+		return &rpc.StepResult{Waiting: pending.Error()}, nil
 	case req.GetScrub() && rec.scrubbedVersion != rec.filesVersion:
-		res.Waiting = "rewriting its files"
 		select {
 		case rec.scrubs <- struct{}{}:
 		default:
 		}
-	default:
-		return res, nil
+		return waitingFor("rewriting its files", rec.scrubErr), nil
 	}
+	return &rpc.StepResult{}, nil
+}
 
-	if rec.lastErr != nil {
-		res.Waiting = rec.lastErr.Error()
-		res.Blocked = errors.Is(rec.lastErr, replica.ErrDiskFull)
+// splitBeforeDeletion returns an error if this node must delete a replica that a pending split has yet to create.
+func (rec *Reconciler) splitBeforeDeletion(state *rpc.ControlState) error {
+	for _, r := range state.GetLayout().GetReplicas() {
+		if !slices.Contains(r.GetDeleting(), rec.shards.Self().GetId()) {
+			continue
+		}
+		if err := rec.pendingSplit(state, r.GetShard()); err != nil {
+			return err
+		}
 	}
-	return res, nil
+	return nil
+}
+
+// waitingFor returns the result for unfinished work. If its last attempt has failed, the result has that error instead.
+func waitingFor(work string, lastErr error) *rpc.StepResult {
+	if lastErr != nil {
+		return &rpc.StepResult{Waiting: lastErr.Error(), Blocked: errors.Is(lastErr, replica.ErrDiskFull)}
+	}
+	return &rpc.StepResult{Waiting: work}
 }
 
 func (rec *Reconciler) scrubOnRequest(ctx context.Context) {
@@ -227,7 +268,7 @@ func (rec *Reconciler) scrubOnRequest(ctx context.Context) {
 
 		err := rec.scrub(ctx, rec.shards.State())
 		rec.mu.Lock()
-		rec.lastErr = err
+		rec.scrubErr = err
 		if err == nil {
 			rec.scrubbedVersion = version
 		}
@@ -243,7 +284,7 @@ func (rec *Reconciler) scrub(ctx context.Context, state *rpc.ControlState) error
 			continue
 		}
 		if shards.LastSplit(shard) < split.GetId() {
-			return fmt.Errorf("its replica of shard %d has not applied the split yet", shard.ID())
+			return errSplitPending(shard.ID())
 		}
 		if err := shard.Wipe(ctx); err != nil {
 			return fmt.Errorf("shard %d: %w", shard.ID(), err)

@@ -67,6 +67,7 @@ func (n *Node) addChild(id uint32, child *pendingChild) {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
 	n.children.byID[id] = child
+	n.inventory.add(id)
 }
 
 // takePendingChild returns what a split in this process has left for a shard, once; otherwise nil.
@@ -126,10 +127,14 @@ func (s *Shard) afterSplit(id uint32) {
 	n := s.node
 	leads := s.IsLeader()
 	n.run(func(context.Context) {
+		// The child may already have been deleted. The lock keeps that from happening between the check and the opening.
+		n.changing.Lock()
+		defer n.changing.Unlock()
 		if wasDeleted(n.cfg.Dir, id) {
 			return
 		}
-		child, err := n.OpenShard(id)
+
+		child, err := n.openShardLocked(id)
 		switch {
 		case errors.Is(err, ErrClosed), errors.Is(err, ErrStopped): // the next start opens it
 		case err != nil:

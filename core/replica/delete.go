@@ -23,12 +23,18 @@ func wasDeleted(dir string, id uint32) bool {
 	return err == nil
 }
 
-// DeleteShard stops a replica, and deletes its log and its state. The caller must know that the shard's group no longer
-// needs it. Whoever still has the replica gets ErrClosed from its readers.
+// DeleteShard deletes the log and the state of a replica, whether it is open or not. The caller must know that the
+// shard's group no longer needs it. Whoever still has the replica gets ErrClosed from its readers.
 func (n *Node) DeleteShard(id uint32) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
 
+	// The deletion records the replica's term, which only an open replica has.
+	if stored, _ := n.Inventory(); slices.Contains(stored, id) {
+		if _, err := n.openShardLocked(id); err != nil {
+			return err
+		}
+	}
 	s, err := n.stopShard(id)
 	if s == nil {
 		return err
@@ -38,8 +44,11 @@ func (n *Node) DeleteShard(id uint32) error {
 	if err := durable.Write(deletedFile(n.cfg.Dir, id), 0o600, fmt.Appendln(nil, s.raft.CurrentTerm())); err != nil {
 		return err
 	}
-	_, _, err = n.finishDeletion(id)
-	return err
+	if _, _, err := n.finishDeletion(id); err != nil {
+		return err
+	}
+	n.inventory.remove(id)
+	return nil
 }
 
 // CloseShard stops a replica, and keeps its data. OpenShard and the next start open it again.

@@ -51,6 +51,7 @@ type Node struct {
 	inFlight     atomic.Int32   // entries of all shards that were proposed and have no outcome yet
 
 	children  children
+	inventory inventory
 	leftovers flagFile // set while the store's files may still contain deleted shards
 	scrubbing job
 

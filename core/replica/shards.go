@@ -64,7 +64,11 @@ func (n *Node) roomShards() int { return max(len(n.Shards())-1, 1) }
 func (n *Node) OpenShard(id uint32) (*Shard, error) {
 	n.changing.Lock()
 	defer n.changing.Unlock()
+	return n.openShardLocked(id)
+}
 
+// openShardLocked is OpenShard for a caller that holds Node.changing.
+func (n *Node) openShardLocked(id uint32) (*Shard, error) {
 	all := n.Shards()
 	i, open := findShard(all, id)
 	switch {
@@ -85,6 +89,7 @@ func (n *Node) OpenShard(id uint32) (*Shard, error) {
 	s.reportProblem(time.Now())
 	s.proposer.start()
 	n.shards.Store(new(slices.Insert(slices.Clone(all), i, s)))
+	n.inventory.add(id)
 
 	s.run(s.lead)
 	s.run(s.placeLeader)
