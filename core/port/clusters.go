@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -38,6 +39,9 @@ const (
 	reasonOther   = "other_cluster"
 	reasonUnnamed = "unnamed_cluster"
 )
+
+// warningUnverified is the kind of the warning about another cluster that has not proved its identity.
+const warningUnverified = "unverified_cluster"
 
 const (
 	// refusalLogEvery is the least time between two log lines about refusals with the same reason.
@@ -146,6 +150,34 @@ func (p *Port) OtherCluster(who, id string) error {
 		clusterid.ErrOther, who, id, p.shards.Self().GetId(), p.cfg.Cluster.ID, advice)
 	p.refuse(reasonOther, err)
 	return err
+}
+
+// The next two methods report a handshake for Raft that has failed after both ends had named different clusters by ALPN. That
+// happens if the other cluster has another CA. No certificate was accepted then, so the peer's identity is unknown.
+
+// noteFailedDial reports another cluster at the address of a member.
+func (p *Port) noteFailedDial(conn *tls.Conn, address string) {
+	if conn.ConnectionState().NegotiatedProtocol == alpnOther {
+		p.refuse(reasonOther, fmt.Errorf("%w: the member's address %s leads to a core node of another cluster, whose certificate is not valid here: "+
+			"if that machine has lost its data and created a new cluster, stop it", clusterid.ErrOther, address))
+	}
+}
+
+// noteFailedAccept reports another cluster that has a member at this node's address. Anybody who can reach the port can pretend
+// that, so it has a warning of its own, and does not count in the metric that raises an alert.
+func (p *Port) noteFailedAccept(conn *tls.Conn) {
+	if conn.ConnectionState().NegotiatedProtocol != alpnOther {
+		return
+	}
+
+	now := time.Now()
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	text := fmt.Sprintf("a process at %s, which says that it is a core node of another cluster, takes this node for one of its members: "+
+		"if this machine has lost its data and created a new cluster, stop it", host)
+	p.warnings.add(warningUnverified, text, now)
+	if p.refusals.due(warningUnverified, now) {
+		p.log.Warn("another cluster seems to have a member at this node's address", "remote", host)
+	}
 }
 
 func describe(id pki.Identity) string { return fmt.Sprintf("%s %s", id.Role, id.Name) }

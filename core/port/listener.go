@@ -34,6 +34,7 @@ type listener struct {
 	learn   func(name string, from net.Addr) // stores where a core node has connected from
 	refused func(reason string)
 	removed func(name string) bool // whether a machine was removed; may be nil
+	failed  func(*tls.Conn)        // is told of a handshake that has failed; may be nil
 	log     *slog.Logger
 	logged  logLimit
 
@@ -163,6 +164,9 @@ func (l *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, rea
 	defer cancel()
 	conn = tls.Server(raw, l.config)
 	if err := conn.HandshakeContext(ctx); err != nil {
+		if l.failed != nil {
+			l.failed(conn)
+		}
 		return nil, id, "handshake", err
 	}
 	if l.extension.owns(conn) {

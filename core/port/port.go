@@ -122,6 +122,7 @@ func (p *Port) Serve(ln net.Listener, raft func(net.Conn)) error {
 		}
 		raft(conn)
 	}
+	l.failed = p.noteFailedAccept
 	l.refused = func(reason string) { p.metrics.refused.WithLabelValues(reason).Inc() }
 
 	p.mu.Lock()
@@ -199,6 +200,7 @@ func (p *Port) dialRaft(ctx context.Context, address string) (net.Conn, error) {
 	secure.ServerName, _, _ = net.SplitHostPort(address) // not used for verification; proxies may route by it
 	conn := tls.Client(raw, secure)
 	if err := conn.HandshakeContext(ctx); err != nil {
+		p.noteFailedDial(conn, address)
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", address, err)
 	}
