@@ -38,7 +38,7 @@ func (c Config) load(secure *pki.Credentials, log *slog.Logger) (_ *pki.Credenti
 		return nil, nil, err
 	}
 	if member == nil && len(c.Join) == 0 && !c.bootstraps() {
-		return nil, nil, errors.New("this node has no data: set nodes of the cluster with --join, or create a new cluster with --bootstrap")
+		return nil, nil, errors.New("this node has no data: set nodes of the cluster with --join, or create a new cluster by starting it once by hand with --bootstrap")
 	}
 	return secure, member, preflight.Ports(c.Listen)
 }

@@ -1,8 +1,9 @@
 # Three core nodes, two edges and the dev server's page behind a load balancer, on one machine:
 #
-#   make docker                                     the image, from these sources
-#   docker compose -f fleet/compose/compose.yaml up
+#   make docker    # the image, from these sources
+#   BARRAGE_BOOTSTRAP=true docker compose -f fleet/compose/compose.yaml up
 #
+# The variable creates the cluster. Leave it out later: nodes without data then wait.
 # "page" prints the address to open. Certificates and keys are made at the first start and
 # stay in the volume "keys"; "docker compose down --volumes" deletes them with all rooms.
 name: barrage
@@ -21,7 +22,7 @@ services:
 
   core-1:
     <<: *barrage
-    command: [core, --node=core-1, --region=local, --data=/data, --tls=/keys/core-1, "--listen=core-1:7000", "--join=core-1:7000,core-2:7000,core-3:7000", --bootstrap, --survive=zone, --home=local]
+    command: [core, --node=core-1, --region=local, --data=/data, --tls=/keys/core-1, "--listen=core-1:7000", "--join=core-1:7000,core-2:7000,core-3:7000", "--bootstrap=${BARRAGE_BOOTSTRAP:-false}", --survive=zone, --home=local]
     volumes: ["core-1:/data", "keys:/keys:ro"]
   core-2:
     <<: *barrage

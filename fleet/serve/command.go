@@ -41,6 +41,14 @@ barrage serve --domain chat.example.com --tls proxy --backup-to s3://backups/cha
 		Action: cli.Serve(Default, run),
 		Commands: []*cli.Command{
 			{
+				Name: "init", Summary: "Let the next start create a new cluster",
+				About: `
+The systemd unit and the Compose file set bootstrap to false, so that a machine that has lost
+its data does not become a second cluster. Run this once, before the very first start.`,
+				Examples: "barrage serve init",
+				Action:   cli.Do(func() initOptions { return initOptions{} }, initDirectory),
+			},
+			{
 				Name: "invite", Summary: "Create a token with which one machine can join",
 				About:    "Run it on a core machine. A token for the role core gives access to all keys and data.",
 				Examples: "barrage serve invite\nbarrage serve invite --role edge",

@@ -49,6 +49,7 @@ type Config struct {
 	Region string `yaml:"region" value:"NAME" help:"region of this machine; empty: as at the last start, or local"`
 	TLS    string `yaml:"tls" value:"MODE" help:"acme, files (listen.cert and listen.key), or proxy if a reverse proxy terminates TLS; empty: files if listen.cert is set, otherwise acme"`
 
+	Bootstrap   bool     `yaml:"bootstrap" help:"create a new cluster if the data directory is empty; false: only after barrage serve init, as a service should"`
 	Join        string   `yaml:"join" value:"TOKEN" help:"first start: join a cluster, with a token from barrage serve invite"`
 	JoinForce   bool     `yaml:"join_force" help:"join even if this machine would skip a check that the cluster makes, such as its moderation hook"`
 	Adopt       string   `yaml:"adopt" value:"DIR" help:"first start: copy the data of barrage dev, without its keys"`
@@ -115,7 +116,7 @@ func Default() Config {
 	console := federation.Default()
 
 	return Config{
-		CertificateLife: rpc.MaxMachineCertificateLife, ACME: acme.Default(), Drain: edge.Drain,
+		Bootstrap: true, CertificateLife: rpc.MaxMachineCertificateLife, ACME: acme.Default(), Drain: edge.Drain,
 		Backup:  BackupConfig{Every: 6 * time.Hour, Keep: 28},
 		Core:    CoreConfig{Listen: ":7000", Heartbeat: coreDefaults.Heartbeat, LevelAfter: coreDefaults.LevelAfter},
 		Console: ConsoleConfig{Listen: console.Listen},

@@ -50,7 +50,8 @@ type machine struct {
 
 	Import string `json:"import,omitempty"` // Config.importID of the restore or adoption that its data comes from
 
-	dir string
+	dir            string
+	createsCluster bool // this start creates a cluster that continues no earlier one
 }
 
 func (m machine) path(name string) string    { return filepath.Join(m.dir, name) }
@@ -97,7 +98,8 @@ func readMachine(dir string) (machine, error) {
 
 	err = json.Unmarshal(text, &m)
 	knownRole := m.Role == pki.Core || m.Role == pki.Edge
-	if err != nil || m.Name == "" || !knownRole {
+	knownName := m.Name != "" || m.Stage == stageFounding // barrage serve init does not know it
+	if err != nil || !knownName || !knownRole {
 		return m, fmt.Errorf(`%s is damaged; write it again, as in {"name": "chat.example.com", "role": "core"}`, m.path(machineFile))
 	}
 	return m, nil
@@ -123,12 +125,16 @@ func (c Config) newMachine() machine {
 func (c Config) machine() (machine, error) {
 	fresh := c.newMachine()
 	fresh.Stage = cmp.Or(fresh.Stage, stageFounding)
+	fresh.createsCluster = fresh.Stage != stageJoining && len(c.Restore) == 0
 
 	m, err := readMachine(c.dir())
 	if errors.Is(err, fs.ErrNotExist) {
 		hasData := stack.Exists(m.path(stack.OperatorDir)) || stack.Exists(m.path(datadir.MemberFile)) || m.hasCoreData()
 		if hasData {
 			return m, fmt.Errorf("%s has data, but no %s; name an empty directory with --data, and copy this data with --adopt (barrage dev) or --restore (a core node)", m.dir, machineFile)
+		}
+		if fresh.createsCluster && !c.Bootstrap {
+			return m, errNoBootstrap(m.dir)
 		}
 		return fresh, nil
 	}

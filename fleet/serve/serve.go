@@ -100,6 +100,9 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, stdout io
 	if err := s.checkPorts(ctx); err != nil {
 		return err
 	}
+	if err := s.checkNoBackups(ctx); err != nil {
+		return err
+	}
 
 	cfg.Ops.Exemplars = cfg.Ops.Exemplars || cfg.Tracing.Share > 0
 	s.status, err = ops.Start(cfg.Ops, s.log)

@@ -8,6 +8,9 @@ services:
     command: [serve, --config=/etc/barrage/serve.yaml]
     environment:
       BARRAGE_DATA: /data
+      # A machine that has lost its volume must not come back as a second, empty cluster.
+      # Before the very first start, run: docker compose run --rm barrage serve init
+      BARRAGE_BOOTSTRAP: "false"
       BARRAGE_TLS: proxy
       # This port is not published, so only the proxy and this machine reach it.
       BARRAGE_LISTEN_HTTP: ":8080"

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -53,6 +54,7 @@ func readComposition(t *testing.T) *composition {
 		t.Fatal(err)
 	}
 	c := &composition{dir: t.TempDir(), processes: map[string]*rig.Process{}}
+	text = bytes.ReplaceAll(text, []byte("${BARRAGE_BOOTSTRAP:-false}"), []byte("true")) // as at a first start
 	if err := yaml.Unmarshal(composeVariable.ReplaceAll(text, []byte("$1")), c); err != nil {
 		t.Fatal(err)
 	}

@@ -50,7 +50,12 @@ func TestServeInContainer(t *testing.T) {
 	}
 
 	commands := strings.Split(strings.TrimSpace(blocks.Named(t, "compose")), "\n")
-	up, status := commands[0], commands[1]
+	// The guide's first line sets a variable for the others.
+	export := commands[0] + "\n"
+	create := export + commands[1]
+	up := export + commands[2]
+	status := commands[3]
+	machine.run(t, create)
 	machine.run(t, up)
 	machine.await(t, status, "no problems")
 
@@ -84,6 +89,11 @@ func TestServeInContainer(t *testing.T) {
 	load.Progress(t, 20)
 	load.Finish(t)
 	machine.await(t, status, "no problems")
+
+	t.Log("without its volume, the server creates no new cluster")
+	machine.run(t, "docker compose down --volumes")
+	machine.run(t, up)
+	machine.await(t, "docker compose logs barrage", "creates no cluster by itself")
 }
 
 // TestClusterInContainers runs the Compose file with separate processes.
@@ -98,7 +108,7 @@ func TestClusterInContainers(t *testing.T) {
 	execute(t, "cp", "../../compose/compose.yaml", "../../compose/haproxy.cfg", machine.dir)
 
 	const up = "BARRAGE_IMAGE=barrage:1.2.3 BARRAGE_WS=ws://chat.local:8080/v1/ws docker compose up -d"
-	machine.run(t, up)
+	machine.run(t, "BARRAGE_BOOTSTRAP=true "+up)
 	machine.await(t, "docker compose logs page", "#token=")
 	machine.await(t, "curl --fail -sS http://localhost:8080/sdk/chat.js", "barrage-chat")
 	machine.await(t, "docker compose exec page /barrage status --server core-2:7000 --tls /keys/operator", "no problems")
@@ -114,6 +124,11 @@ func TestClusterInContainers(t *testing.T) {
 	machine.run(t, up)
 	load.Progress(t, 20)
 	load.Finish(t)
+
+	t.Log("without their volumes, the nodes create no new cluster")
+	machine.run(t, "docker compose down --volumes")
+	machine.run(t, up)
+	machine.await(t, "docker compose logs core-1", "no node in join has data")
 }
 
 // enterWithImage reports whether this is the isolated process. Otherwise it builds the image, and runs that process.

@@ -90,6 +90,16 @@ func TestServeUnit(t *testing.T) {
 	load.Progress(t, 20)
 	load.Finish(t)
 	machine.await(t, "barrage status", "no problems")
+
+	t.Log("without its data, the unit creates no new cluster")
+	machine.run(t, "systemctl stop barrage; rm -r /var/lib/barrage; systemctl start barrage")
+	machine.await(t, "systemctl show -p ActiveState barrage", "ActiveState=failed")
+	machine.await(t, "journalctl -u barrage", "creates no cluster by itself")
+
+	t.Log("after init, it does")
+	machine.write(t, "etc/barrage/serve.yaml", settings)
+	machine.run(t, "barrage serve init; systemctl start barrage")
+	machine.await(t, "barrage status", "1 of 1 reachable")
 }
 
 // TestTemplateUnit runs a core node with the commands of the installation guide.
@@ -115,8 +125,25 @@ bootstrap: true
 	machine.boot(t)
 	machine.run(t, "barrage dev keys --dir /etc/barrage/keys --core core-1 --edge edge-1; chmod -R a+rX /etc/barrage")
 
-	machine.run(t, "cd /root\n"+strings.ReplaceAll(blocks.Named(t, "systemd"), "--follow ", ""))
+	machine.run(t, "cd /root\n"+blocks.Named(t, "systemd"))
 	status := "barrage core status --server 127.0.0.1:7000 --tls /etc/barrage/keys/operator"
+
+	t.Log("the unit creates no cluster, although the file has bootstrap")
+	enable := strings.ReplaceAll(blocks.Named(t, "enable"), "--follow ", "")
+	machine.run(t, enable)
+	machine.await(t, "systemctl show -p ActiveState barrage@core", "ActiveState=failed")
+	machine.await(t, "journalctl -u barrage@core", "by hand with --bootstrap")
+
+	t.Log("a person does")
+	byHand := rig.NewProcess(t, "by-hand", "nsenter", "", machine.shell(blocks.Named(t, "bootstrap"))...)
+	byHand.Start(t)
+	machine.await(t, status, "core-1")
+	machine.run(t, "kill -INT $(ps -o pid= -C barrage)")
+	if !byHand.Wait(rig.Timeout) {
+		t.Fatal("the node does not stop on Ctrl-C")
+	}
+
+	machine.run(t, enable)
 	machine.await(t, status, "core-1")
 
 	machine.powerOff(t)
