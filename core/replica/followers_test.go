@@ -38,6 +38,26 @@ func TestNodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
 	}
 }
 
+func TestVoterStaysIfTheOthersWouldHaveNoQuorum(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := three(t, steadyLeader)
+	leader, followers := c.roles(1)
+	shard := leader.Shard(1)
+	silent, needed := followers[0].cfg, followers[1].cfg
+	c.stop(silent.Node)
+
+	if err := shard.RemovePeer(t.Context(), needed.Node); !errors.Is(err, ErrNotCaughtUp) {
+		t.Fatalf("removal: got %v, want %v", err, ErrNotCaughtUp)
+	}
+	if err := shard.AddPeer(t.Context(), Peer{ID: needed.Node, Address: needed.Address}); !errors.Is(err, ErrNotCaughtUp) {
+		t.Fatalf("demotion: got %v, want %v", err, ErrNotCaughtUp)
+	}
+
+	c.put(1, "the quorum is intact")
+	c.removePeer(silent.Node)
+}
+
 func TestTransferToVoterThatDoesNotRespondIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()

@@ -51,6 +51,9 @@ func (s *Shard) AddPeer(ctx context.Context, p Peer) error {
 	alreadyVotes := slices.ContainsFunc(peers, func(member Peer) bool { return member.ID == p.ID && member.Voter })
 
 	if alreadyVotes && !p.Voter { // AddNonvoter would not remove the vote
+		if err := s.checkDispensable(ctx, p.ID); err != nil {
+			return err
+		}
 		if err := s.change(ctx, s.raft.DemoteVoter(id, 0, rpcTimeout)); err != nil {
 			return err
 		}
@@ -73,9 +76,28 @@ func (s *Shard) AddPeer(ctx context.Context, p Peer) error {
 	return s.change(ctx, s.raft.AddVoter(id, address, 0, rpcTimeout))
 }
 
-// RemovePeer removes a node from the shard. Leader only.
+// SetAddress changes the address of a member, and leaves its vote as it is. Leader only.
+func (s *Shard) SetAddress(ctx context.Context, id, address string) error {
+	return s.change(ctx, s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, rpcTimeout))
+}
+
+// RemovePeer removes a node from the shard. Leader only. It returns ErrNotCaughtUp if the remaining voters would have no quorum
+// that follows this leader.
 func (s *Shard) RemovePeer(ctx context.Context, id string) error {
+	if slices.ContainsFunc(s.Peers(), func(p Peer) bool { return p.ID == id && p.Voter }) {
+		if err := s.checkDispensable(ctx, id); err != nil {
+			return err
+		}
+	}
 	return s.change(ctx, s.raft.RemoveServer(raft.ServerID(id), 0, rpcTimeout))
+}
+
+func (s *Shard) checkDispensable(ctx context.Context, voter string) error {
+	_, err := s.AwaitDispensable(ctx, []string{voter})
+	if errors.Is(err, ErrNotCaughtUp) {
+		return fmt.Errorf("without %s, too few voters would follow the leader; see barrage core status: %w", voter, err)
+	}
+	return err
 }
 
 // change waits for an entry that bypasses the proposer, such as a change of members, and announces its commit.
