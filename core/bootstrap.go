@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/port"
@@ -49,8 +50,8 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 		if ctx.Err() != nil {
 			return nil, nil, fmt.Errorf("stopped before a cluster was found at %s", strings.Join(cfg.Join, ", "))
 		}
-		if err == nil {
-			return member, nil, nil
+		if err == nil || errors.As(err, new(*claim.Conflict)) {
+			return member, nil, err
 		}
 
 		waitReason.Store(&err)
@@ -69,9 +70,9 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 	}
 }
 
-// decide returns the membership of a node without data, or what the node must wait for. A seed that does not respond
-// may have the cluster's data, so a cluster is created only if every seed has said that it is empty.
-func decide(cfg Config, responses []members.SeedResponse) (*datadir.Member, error) {
+// decide returns the membership of a node without data, a claim.Conflict, or what the node must wait for. A seed that does
+// not respond may have the cluster's data, so a cluster is created only if every seed has said that it is empty.
+func decide(cfg Config, responses members.Responses) (*datadir.Member, error) {
 	var states []*rpc.ControlState
 	var unknown []string
 	creator := "" // the lowest name of the seeds that would create a cluster
@@ -90,6 +91,11 @@ func decide(cfg Config, responses []members.SeedResponse) (*datadir.Member, erro
 	case len(states) > 0:
 		state, err := currentCluster(states)
 		if err != nil {
+			return nil, err
+		}
+
+		// Control's leader checks this too. But by then the node would have stored an ID that a real replacement may get as well.
+		if err := claim.CheckName(cfg.Node, state, responses.Newest(state.GetCluster()).Running, cfg.Displace); err != nil {
 			return nil, err
 		}
 		return joiner(cfg, state), nil

@@ -46,6 +46,7 @@ type cluster struct {
 type node struct {
 	*core.Core
 	cfg         core.Config
+	advertise   string // empty: its listen address
 	understands uint32
 	diskUsed    atomic.Uint64                                               // of diskSize
 	memoryUsed  atomic.Int64                                                // of memoryBudget
@@ -147,7 +148,7 @@ func (c *cluster) prepare(n *node) (start func(context.Context) error) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n.cfg.Advertise = n.cfg.Listen
+	n.cfg.Advertise = cmp.Or(n.advertise, n.cfg.Listen)
 	log := slog.New(slog.DiscardHandler)
 	if os.Getenv("CORE_TEST_LOG") != "" {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", n.cfg.Node)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
@@ -24,6 +25,8 @@ type Config struct {
 	Bootstrap bool     `yaml:"bootstrap" help:"create a new cluster if this node has no data and every node in join says that it has none either"`
 
 	Dial addressbook.Overrides `yaml:"dial" value:"HOST:PORT=HOST:PORT,..." help:"where this node dials other nodes, by their advertised addresses, if those do not work from here"`
+
+	Displace claim.Override `yaml:"displace" value:"HOST:PORT,..." help:"take the place of the members at these addresses, although they are running"`
 
 	BootstrapNode string `yaml:"bootstrap_node" help:"bootstrap only on the node with this name, so that all nodes can share one configuration"`
 
@@ -119,6 +122,7 @@ func (c Config) Validate() error {
 	if err := c.Dial.Validate(); err != nil {
 		reject("dial %w", err)
 	}
+	errs = append(errs, c.Displace.Validate())
 	if c.Advertise != "" {
 		if host, _, err := net.SplitHostPort(c.Advertise); err != nil || host == "" {
 			reject("advertise %q: use the host:port at which the other nodes reach it", c.Advertise)

@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +22,6 @@ import (
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
@@ -89,12 +87,13 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	return RestartAfterFullDisk(ctx, func() error { return runOnce(ctx, cfg, reload, log) })
 }
 
-func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, log *slog.Logger) error {
+func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, log *slog.Logger) (err error) {
 	status, err := ops.Start(cfg.Ops, log) // metrics stay available while leadership is transferred
 	if err != nil {
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = status.Close() }()
+	defer func() { err = IdleIfRefused(ctx, err, log, func(refusal error) { status.SetReady("core", refusal) }) }()
 
 	status.SetReady("core", errors.New("waiting for free disk space"))
 	if !AwaitSpace(ctx, cfg.Data, log) {
@@ -144,15 +143,11 @@ const (
 	readyEvery = 500 * time.Millisecond
 	// checkEvery is how often WaitReady and backoff check this node.
 	checkEvery = 20 * time.Millisecond
-	// joinBackoff is the wait between two attempts to become a member.
-	joinBackoff = 300 * time.Millisecond
-	// initTimeout bounds one attempt to initialise the cluster.
-	initTimeout = 10 * time.Second
 )
 
 // Start starts a core node, and returns when it serves. The node then becomes a member of the cluster in the
 // background: see Ready. A node without data first waits until it has found its cluster, or is sure that there is
-// none. ctx bounds only the start.
+// none. If a living member has the node's place, the error is a claim.Conflict. ctx bounds only the start.
 func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -208,10 +203,16 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		}
 	}
 
+	place := place{cfg: cfg, member: c.member, address: c.address, credentials: opts.Credentials, dial: cfg.Dial.Dial(opts.Dial)}
+	if ln, err = place.checkAtStart(ctx, ln, opts.Log); err != nil {
+		return nil, err
+	}
+
 	// A drill takes this node off the network through this switch.
 	network := &outage.Switch{}
 	ln = network.Listener(ln)
 	opts.Dial = network.Dial(opts.Dial)
+	place.dial = cfg.Dial.Dial(opts.Dial)
 
 	c.memory, err = memlimit.New(memlimit.Config{
 		Budget: int64(cfg.MemoryBudget), Shared: opts.SharesProcess, Runtime: opts.runtime, Estimate: func() (total, keys int64) { return c.node.Memory() },
@@ -226,8 +227,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return levelPinReason(cfg.LevelHold) },
 		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
 		Overrides:    cfg.Dial, AddressFile: filepath.Join(cfg.Data, addressbook.FileName),
-		Monitor:  monitor,
-		Replaced: func(err error) { c.fail(&Mismatch{err}) },
+		Monitor: monitor, Displace: cfg.Displace,
 	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err
@@ -258,7 +258,9 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		}
 	})
 	c.wg.Go(func() { c.memory.Run(lifetime) })
-	c.wg.Go(func() { c.becomeMember(lifetime) })
+	outdated := make(chan struct{})
+	c.wg.Go(func() { c.keepMembership(lifetime, outdated) })
+	c.wg.Go(func() { c.watchPlace(lifetime, place, outdated) })
 	c.wg.Go(func() {
 		network.Follow(lifetime, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
 	})
@@ -295,94 +297,6 @@ func (c *Core) fail(err error) {
 
 // Failed returns a channel with the first fatal error, which is sent once. See Fault and Mismatch.
 func (c *Core) Failed() <-chan error { return c.fatal }
-
-// becomeMember initialises the cluster if this node is the first one. Then it joins the cluster, or updates this
-// node's record there.
-func (c *Core) becomeMember(ctx context.Context) {
-	var logged time.Time
-	strayTimer := newStrayTimer(c.cfg.Heartbeat, time.Now())
-	for !c.server.Members().Joined() {
-		err := c.makeCluster(ctx)
-		if err == nil {
-			err = c.server.Members().Join(ctx, c.member.Cluster, c.seeds())
-		}
-
-		// A node is stray if, for a long time, it has had no leader and has found only another cluster. Then it gives up.
-		_, _, hasLeader := c.node.Shard(shards.ControlID).Leader()
-		stray := strayTimer.observe(err, hasLeader, time.Now())
-		switch {
-		case ctx.Err() != nil:
-			return
-		case stray, errors.Is(err, &protocol.Error{Code: protocol.Forbidden}):
-			c.fail(classify(err))
-			return
-		case err != nil && time.Since(logged) > logEvery:
-			logged = time.Now()
-			c.log.Info("this node could not join its cluster yet; retrying", "error", err)
-		}
-		if !c.backoff(ctx, joinBackoff) {
-			return
-		}
-	}
-
-	c.log.Info("this node is a member of the cluster", "cluster", c.member.Cluster)
-	state, _ := c.server.State()
-	warnOfUnusedKeys(c.cfg, state, c.log)
-
-	if c.member.Bootstrap {
-		// Otherwise this node would create the cluster again, under the same id, if it lost its logs.
-		done := *c.member
-		done.Bootstrap = false
-		if err := done.Write(c.cfg.Data); err != nil {
-			c.log.Warn("could not record that the cluster was created; retrying at the next start", "error", err)
-		}
-	}
-
-	c.server.Members().RemoveOtherIDs(ctx, c.member.Cluster)
-}
-
-// backoff waits for the timeout, or until this node is a member. It returns false when the node closes.
-func (c *Core) backoff(ctx context.Context, timeout time.Duration) bool {
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	end := time.Now().Add(timeout)
-	for time.Now().Before(end) && !c.server.Members().Joined() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
-}
-
-// makeCluster initialises the control state, if this node is the cluster's first one and has not done that yet.
-func (c *Core) makeCluster(ctx context.Context) error {
-	state, _ := c.server.State()
-	if !c.member.Bootstrap || state.GetCluster() != "" {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, initTimeout)
-	defer cancel()
-	err := c.server.Members().Init(ctx, initOf(c.member, c.cfg, c.level))
-	if errors.Is(err, &protocol.Error{Code: protocol.BadArgument}) {
-		return nil // the cluster is already initialised
-	}
-	return err
-}
-
-// seeds returns the nodes to ask: the configured ones, and those in the control state.
-func (c *Core) seeds() []string {
-	seeds := slices.Clone(c.cfg.Join)
-	state, _ := c.server.State()
-	for _, n := range state.GetNodes() {
-		if !n.GetRemoved() && n.GetAddress() != c.address {
-			seeds = append(seeds, n.GetAddress())
-		}
-	}
-	return seeds
-}
 
 // State returns the newest control state that this node has, and a channel that is closed when there is a newer one.
 func (c *Core) State() (*rpc.ControlState, <-chan struct{}) { return c.server.State() }

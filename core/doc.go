@@ -43,6 +43,7 @@
 //	api       the gRPC services and who may call them; api.New connects all parts, so start reading there
 //	port      the one TLS port for gRPC and Raft; keeps other clusters out
 //	members   joining the cluster, removing a node, transferring leadership
+//	claim     the rule that no start, join or restore displaces a running member
 //	impact    what a change of the policies does to rooms, and whether it needs a confirmation
 //	layout    splitting shards and moving replicas; plan decides what the placements need
 //	recovery  replacing a shard that has lost its quorum

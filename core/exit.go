@@ -6,7 +6,6 @@ import (
 
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/replica"
 )
 
@@ -22,6 +21,9 @@ func (f *Fault) Unwrap() error { return f.Err }
 // ExitCode returns 3.
 func (f *Fault) ExitCode() int { return 3 }
 
+// errReplaced is wrapped when a restore has replaced the node's cluster.
+var errReplaced = errors.New("replaced by")
+
 // Mismatch means that the data directory is whole, but belongs to another node, another cluster or a newer version.
 // The process must end, and a restart does not help.
 type Mismatch struct{ Err error }
@@ -30,7 +32,7 @@ func (m *Mismatch) Error() string { return m.Err.Error() }
 func (m *Mismatch) Unwrap() error { return m.Err }
 
 // Replaced reports whether a restore has replaced the node's cluster.
-func (m *Mismatch) Replaced() bool { return errors.Is(m.Err, port.ErrReplaced) }
+func (m *Mismatch) Replaced() bool { return errors.Is(m.Err, errReplaced) }
 
 // ExitCode returns 4.
 func (m *Mismatch) ExitCode() int { return 4 }

@@ -235,15 +235,15 @@ func TestWrongSeedIsHarmlessWhileOwnClusterResponds(t *testing.T) {
 		t.Errorf("with only the node itself: got %v, want %v", err, replica.ErrOtherCluster)
 	}
 
-	// A seed is not wrong if its cluster has replaced this one.
+	// A restored copy that is only a seed, and has no member's address, is a wrong seed too.
 	restored := startCluster(t, 0)
 	restored.ca = c.ca
-	offline(t, "restore", "--from", c.nodes[1].cfg.Data, "--data", restored.config(1).Data, "--node", "n1", "--yes")
+	offline(t, "restore", "--from", c.nodes[1].cfg.Data, "--data", restored.config(1).Data, "--node", "n1", "--advertise", "127.0.0.1:1", "--yes")
 	successor := restored.add().cfg.Advertise
 
 	err = learner.TryToJoin(t.Context(), successor, voter.cfg.Advertise)
-	if !errors.Is(err, replica.ErrOtherCluster) {
-		t.Errorf("with a restored cluster: got %v, want %v", err, replica.ErrOtherCluster)
+	if err == nil || errors.Is(err, replica.ErrOtherCluster) {
+		t.Errorf("with a restored copy: got %v, want an error that is retried", err)
 	}
 
 	select {

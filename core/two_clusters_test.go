@@ -180,30 +180,30 @@ func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
 	c.understands = rpc.LevelClusterID - 1 // so that the level is not the reason of any refusal
 	first, second, third := c.add(), c.add(), c.add()
 	old := first.Cluster()
+	c.awaitSavedPeers(second)
 	for _, n := range c.nodes {
 		n.kill(t)
 	}
 	dir := filepath.Join(t.TempDir(), "new")
 	offline(t, "renew", "--data", first.cfg.Data, "--to", dir)
 	first.cfg.Data = dir
-	c.start(second)
-	c.start(third)
-	c.ready(second) // the old quorum has leaders again
 	c.start(first)
 	c.ready(first)
-	id, err := first.Cluster(), error(nil)
-	eventually(t, "an old node to end", func() bool {
-		select {
-		case err = <-second.Failed():
-		case err = <-third.Failed():
-		default:
-		}
-		return err != nil
-	})
-	if _, ends := errors.AsType[*core.Mismatch](err); !ends || !strings.Contains(err.Error(), "was replaced by") {
-		t.Errorf("the old node ends with %v", err)
+	id := first.Cluster()
+
+	// An old node that finds the new cluster does not start.
+	if err := c.prepare(second)(t.Context()); !errors.As(err, new(*core.Mismatch)) || !strings.Contains(err.Error(), "was replaced by") {
+		t.Fatalf("the old node starts with %v", err)
 	}
-	c.warns(first, old, id, "was replaced")
+
+	// If they do not find it, the old nodes elect leaders again. That does not keep the new cluster from restarting.
+	first.kill(t)
+	c.start(second)
+	c.start(third)
+	c.ready(second)
+	c.start(first)
+	c.ready(first)
+	c.warns(first, old, id, "was restored from it")
 	if err := c.calls(first, pki.Edge, "e", old); err != nil {
 		t.Errorf("an edge of the old cluster: %v", err)
 	}
@@ -245,24 +245,19 @@ func TestOldLearnerExitsAfterRestore(t *testing.T) {
 	c.start(learner)
 	c.ready(learner)
 
+	c.awaitSavedPeers(learner)
 	voter.kill(t)
 	restored := filepath.Join(t.TempDir(), "new")
-	offline(t, "renew", "--data", voter.cfg.Data, "--to", restored)
+	offline(t, "renew", "--data", voter.cfg.Data, "--to", restored, "--displace", learner.cfg.Advertise)
 	voter.cfg.Data = restored
 	c.start(voter)
 
-	expectExit := func(what string) {
-		eventually(t, what, func() bool { return len(learner.Failed()) > 0 })
-		err := <-learner.Failed()
-		if !errors.As(err, new(*core.Mismatch)) {
-			t.Fatalf("%s: got %v, want a mismatch", what, err)
-		}
+	if err := c.failure(learner); !errors.As(err, new(*core.Mismatch)) {
+		t.Errorf("the running learner ends with %v, want a mismatch", err)
 	}
-	expectExit("the running learner exits")
-
-	learner.kill(t)
-	c.start(learner)
-	expectExit("the restarted learner exits")
+	if err := c.prepare(learner)(t.Context()); !errors.As(err, new(*core.Mismatch)) {
+		t.Errorf("the learner restarts with %v, want a mismatch", err)
+	}
 }
 
 func TestAuthorizationDependsOnClusterID(t *testing.T) {

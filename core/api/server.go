@@ -18,6 +18,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/directory"
 	"github.com/barrage-im/barrage/core/events"
 	"github.com/barrage-im/barrage/core/feed"
@@ -68,9 +69,8 @@ type Config struct {
 	BackupMaxAge map[backup.Content]time.Duration
 	// Monitor finds problems in the metrics of this node. The server runs it.
 	Monitor *watch.Monitor
-	// Replaced is called when a member's address is served by a cluster that was renewed from this one. The node must
-	// end: what it acknowledges from then on would be lost.
-	Replaced func(error)
+	// Displace has the running members whose place this node may take.
+	Displace claim.Override
 }
 
 // A Server connects the parts of a core node, and serves them over gRPC. The replicas call it, so they are opened after
@@ -134,7 +134,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	self := cfg.Credentials.Identity().String()
 
 	s.port = port.New(s.ctx, port.Config{
-		Cluster: cfg.Cluster, Credentials: cfg.Credentials, Dial: cfg.Dial, Replaced: cfg.Replaced, Unary: s.unary, Stream: s.stream,
+		Cluster: cfg.Cluster, Credentials: cfg.Credentials, Dial: cfg.Dial, Unary: s.unary, Stream: s.stream,
 		Extension: cfg.Extension, Addresses: addressbook.Config{File: cfg.AddressFile, Overrides: cfg.Overrides, Started: s.peerStarted},
 	}, s.shards, log, reg)
 	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
@@ -155,7 +155,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 
 	s.members = members.New(members.Config{
 		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.callAll, OtherCluster: s.port.OtherCluster,
-		IsSuccessor: s.port.IsSuccessor, DialRaft: s.port.DialRaft, CatchUp: s.catchUpWithControl,
+		Displace: cfg.Displace,
 		Dial: func(address string) (*grpc.ClientConn, error) {
 			return peers.Dial(address, cfg.Credentials, cfg.Overrides.Dial(cfg.Dial), ownCluster...)
 		},
@@ -196,7 +196,6 @@ func (s *Server) Start(node *replica.Node) {
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
 	s.wg.Go(func() { s.Addresses().Run(s.ctx, s.cfg.Dial) })
 	s.wg.Go(func() { s.directory.Run(s.ctx) })
-	s.wg.Go(func() { s.members.WatchForSuccessor(s.ctx) })
 	s.wg.Go(func() { s.followDirectory(s.ctx) })
 	s.wg.Go(func() { s.staffReads.Run(s.ctx) })
 	s.wg.Go(func() { s.clocks.Run(s.ctx) })
@@ -329,6 +328,9 @@ func (s *Server) restored(shard uint32) {
 // State returns the newest control state that this node has applied. It is shared and never changed. The channel is
 // closed when there is a newer state.
 func (s *Server) State() (*rpc.ControlState, <-chan struct{}) { return s.shards.Watch() }
+
+// StartedMS returns the time of this server's start as its status gives it, which tells it from other processes with its ID.
+func (s *Server) StartedMS() int64 { return s.started.UnixMilli() }
 
 // Members returns the part that joins the cluster and gives up leadership.
 func (s *Server) Members() *members.Manager { return s.members }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -18,19 +19,22 @@ type renewOptions struct {
 	Data string `yaml:"data" value:"DIR" help:"data directory of a stopped core node, which is only read; or several, with commas"`
 	To   string `yaml:"to" value:"DIR" help:"data directory to create for the first node of the new cluster"`
 	Time string `yaml:"time" value:"TIME" help:"time at which the cluster resumes, as for barrage core restore"`
+
+	Displace claim.Override `yaml:"displace" value:"HOST:PORT,..." help:"renew although the old cluster still runs at these addresses"`
 }
 
 func (o *renewOptions) Validate() error {
 	if o.Data == "" || o.To == "" {
 		return errors.New("both --data and --to are required")
 	}
-	return nil
+	return o.Displace.Validate()
 }
 
 // renew is "barrage core renew": a restore from directories, without confirmation.
 func renew(ctx context.Context, c *cli.Call, o *renewOptions) error {
 	request := newRestore(c, []string{o.Data}, o.To)
 	request.Time = o.Time
+	request.Displace = o.Displace
 	if _, err := os.Stat(o.Data); err != nil { // the name of one directory may have a comma
 		request.From = strings.Split(o.Data, ",")
 	}

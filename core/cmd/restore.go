@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/core/backup/job"
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/restore"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -25,6 +26,8 @@ type restoreOptions struct {
 	Node      string   `yaml:"node" value:"NAME" help:"name of that node; empty: the node that the newest source is from"`
 	Advertise string   `yaml:"advertise" value:"HOST:PORT" help:"address of that node; empty: as in the old cluster"`
 
+	Displace claim.Override `yaml:"displace" value:"HOST:PORT,..." help:"take a member's address although the old cluster still runs at these addresses"`
+
 	SourceOptions `yaml:",inline"`
 
 	Erase   string   `yaml:"erase" value:"FILE" help:"users to erase, one in each line, optionally followed by a pattern of rooms"`
@@ -38,7 +41,7 @@ func (o *restoreOptions) Validate() error {
 	if len(o.From) == 0 || o.Data == "" && !o.DryRun {
 		return errors.New("both --from and --data are required")
 	}
-	return job.CheckNode(o.Node, o.Advertise)
+	return errors.Join(job.CheckNode(o.Node, o.Advertise), o.Displace.Validate())
 }
 
 // newRestore returns a restore that uses the command's streams, and asks for no confirmation.
@@ -54,6 +57,7 @@ func (o *restoreOptions) request(c *cli.Call) (request job.Restore, err error) {
 	}
 	request.Node = o.Node
 	request.Advertise = o.Advertise
+	request.Displace = o.Displace
 	request.Time = o.Time
 	if !o.Yes {
 		request.Confirm = func(ctx context.Context) error { return c.Confirm(ctx, "Restore?") }

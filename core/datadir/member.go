@@ -20,7 +20,7 @@ const MemberFile = "MEMBER"
 // ErrDamaged means that MemberFile cannot be understood.
 var ErrDamaged = errors.New("damaged")
 
-// Member is the identity of a data directory. Only Bootstrap ever changes.
+// Member is the identity of a data directory. Only Bootstrap and RestoredOver ever change.
 type Member struct {
 	Node      string   `json:"node"`      // never used by another data directory
 	Cluster   string   `json:"cluster"`   // random id of the cluster
@@ -32,6 +32,10 @@ type Member struct {
 	Level       uint32   `json:"level,omitempty"`
 	Members     []string `json:"members,omitempty"`
 	Placed      bool     `json:"placed,omitempty"` // the node began without room shards, because the cluster had a layout
+
+	// RestoredOver has the addresses of the old cluster's members, until a restored node has run at one of them: see claim.Restore.
+	// Releases up to 0.5.0 ignore it.
+	RestoredOver []string `json:"restored_over,omitempty"`
 }
 
 // ReadMember reads the identity of a directory. The error wraps os.ErrNotExist if there is none.

@@ -8,8 +8,10 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -38,8 +40,10 @@ func (m *Manager) Add(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinRespo
 		return &rpc.JoinResponse{Code: uint32(protocol.NotLeader), Message: "this node does not lead control", Leader: leader, State: m.shards.State()}, nil
 	}
 
-	err := m.join(ctx, node, from.String())
-	if err != nil {
+	err := m.join(ctx, req, from.String())
+	if errors.As(err, new(*claim.Conflict)) {
+		m.log.Warn("refused a second process with the name of a running member", "node", node.GetId(), "address", node.GetAddress())
+	} else if err != nil {
 		m.log.Warn("a node could not join yet; it will retry", "node", node.GetId(), "error", err)
 	}
 	return m.joinResponse(err), nil
@@ -49,6 +53,10 @@ func (m *Manager) joinResponse(err error) *rpc.JoinResponse {
 	out := &rpc.JoinResponse{State: m.shards.State()}
 	if refused, ok := errors.AsType[*protocol.Error](err); ok {
 		out.Code, out.Message = uint32(refused.Code), refused.Message
+	} else if conflict, ok := errors.AsType[*claim.Conflict](err); ok {
+		// Older releases do not know Occupied. The code makes them end, and show the message.
+		out.Code, out.Message = uint32(protocol.Forbidden), conflict.Reason
+		out.Occupied = true
 	} else if err != nil {
 		out.Code, out.Message = uint32(protocol.Unavailable), err.Error()
 	}
@@ -56,30 +64,27 @@ func (m *Manager) joinResponse(err error) *rpc.JoinResponse {
 }
 
 // join adds a node to the control state and to its shards. It runs on control's leader, for one node at a time.
-func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error {
+func (m *Manager) join(ctx context.Context, req *rpc.JoinRequest, actor string) error {
 	if !m.changing.TryLock() {
 		return errors.New("another node is being added or removed; try again")
 	}
 	defer m.changing.Unlock()
 
-	if err := m.checkReachable(ctx, node); err != nil {
+	node := req.GetNode()
+	if err := m.admit(ctx, node, req.GetDisplace()); err != nil {
 		return err
-	}
-	// The node may merely have started without its volume, so replace its old ID only if the shards can do without that
-	// data.
-	for _, old := range m.predecessors(node) {
-		nodes, _ := m.cfg.Statuses(ctx)
-		if err := safeToDrop(m.shards.State(), nodes, &rpc.RemoveNode{Id: old}, nil); err != nil {
-			return fmt.Errorf("%s cannot replace %s yet: %w", node.GetId(), old, err)
-		}
 	}
 
-	res, err := m.control.ProposeHere(ctx, PutNode(actor, node))
-	if err != nil {
-		return err
+	// The node has responded at its address, so a member that is still recorded there has lost it.
+	if holder := formerHolder(m.shards.State(), node); holder != nil {
+		holder = proto.CloneOf(holder)
+		holder.Address = placeholder(holder.GetId(), holder.GetAddress())
+		if err := m.putNode(ctx, actor, holder); err != nil {
+			return err
+		}
 	}
-	if code := protocol.Code(res.GetCode()); code != protocol.OK {
-		return &protocol.Error{Code: code, Message: res.GetMessage()}
+	if err := m.putNode(ctx, actor, node); err != nil {
+		return err
 	}
 
 	// Only a shard's leader can add a member, so every node is asked.
@@ -112,27 +117,13 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 	return nil
 }
 
-// checkReachable returns an error unless a node responds at its address. With a wrong address, a voter that restarts would
-// take itself out of the quorum, and perhaps leave too few voters to correct that.
-func (m *Manager) checkReachable(ctx context.Context, node *rpc.Node) error {
-	if node.GetId() == m.shards.Self().GetId() || shards.NodeOf(m.shards.State(), node.GetId()).GetAddress() == node.GetAddress() {
-		return nil
-	}
-
-	conn, err := m.cfg.Dial(node.GetAddress())
+func (m *Manager) putNode(ctx context.Context, actor string, node *rpc.Node) error {
+	res, err := m.control.ProposeHere(ctx, PutNode(actor, node))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }()
-
-	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
-	defer cancel()
-	st, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
-	switch {
-	case err != nil:
-		return fmt.Errorf("the cluster cannot reach %s at %s; check its --advertise and the firewall: %s", node.GetId(), node.GetAddress(), rpc.Detail(err))
-	case st.GetNode().GetId() != node.GetId():
-		return fmt.Errorf("%s is the address of %s, not of %s; check --advertise", node.GetAddress(), st.GetNode().GetId(), node.GetId())
+	if code := protocol.Code(res.GetCode()); code != protocol.OK {
+		return &protocol.Error{Code: code, Message: res.GetMessage()}
 	}
 	return nil
 }
@@ -163,15 +154,21 @@ func (m *Manager) addHere(ctx context.Context, node *rpc.Node) error {
 	return nil
 }
 
-// addTo removes a node's earlier IDs from a shard that this node leads, and then adds the node if the shard should have it.
+// addTo removes a node's earlier IDs from a shard that this node leads, frees its address, and then adds the node if the shard
+// should have it.
 func (m *Manager) addTo(ctx context.Context, shard *replica.Shard, node *rpc.Node, oldIDs []string) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	for _, p := range shard.Peers() {
-		if slices.Contains(oldIDs, p.ID) {
-			if err := shard.RemovePeer(ctx, p.ID); err != nil {
-				return err
-			}
+		var err error
+		switch {
+		case slices.Contains(oldIDs, p.ID):
+			err = shard.RemovePeer(ctx, p.ID)
+		case p.Address == node.GetAddress() && p.ID != node.GetId():
+			err = shard.SetAddress(ctx, p.ID, placeholder(p.ID, p.Address))
+		}
+		if err != nil {
+			return err
 		}
 	}
 

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
@@ -48,13 +48,8 @@ type Config struct {
 	Dial func(address string) (*grpc.ClientConn, error)
 	// OtherCluster reports that a process belongs to another cluster, and returns the refusal.
 	OtherCluster func(who, cluster string) error
-	// IsSuccessor reports whether the node at address belongs to a cluster that was restored from this one.
-	IsSuccessor func(ctx context.Context, address string) bool
-	// CatchUp waits until this node has all that control has committed.
-	CatchUp func(context.Context) error
-	// DialRaft connects to a member as Raft does. It stops this node if the address now belongs to a cluster that was
-	// restored from this one.
-	DialRaft func(ctx context.Context, address string) (net.Conn, error)
+	// Displace has the running members whose place this node may take.
+	Displace claim.Override
 }
 
 // A Manager makes this node a member of its cluster, and adds and removes other nodes. It starts no goroutine that
@@ -78,11 +73,7 @@ func New(cfg Config, set *shards.Set, pool *peers.Pool, control *peers.Control, 
 // Member reports whether this node is in the control state and in its shards with its current record.
 func (m *Manager) Member() bool {
 	self := m.shards.Self()
-	recorded := proto.CloneOf(shards.NodeOf(m.shards.State(), self.GetId()))
-	if recorded != nil {
-		recorded.Decision = nil // another node may have a newer one: see task.Level
-	}
-	if !proto.Equal(recorded, self) {
+	if !isSameRecord(shards.NodeOf(m.shards.State(), self.GetId()), self) {
 		return false
 	}
 
@@ -90,6 +81,22 @@ func (m *Manager) Member() bool {
 		_, missing := m.missing(shard, self)
 		return missing
 	})
+}
+
+func isSameRecord(recorded, self *rpc.Node) bool {
+	recorded = proto.CloneOf(recorded)
+	if recorded != nil {
+		recorded.Decision = nil // another node may have a newer one: see task.Level
+	}
+	return proto.Equal(recorded, self)
+}
+
+// IsOutdatedIn reports whether this node must join again to correct a state: its record is wrong, or there is another ID of its
+// name. A node that the state does not list has not joined yet or was removed, and has nothing to correct.
+func (m *Manager) IsOutdatedIn(state *rpc.ControlState) bool {
+	self := m.shards.Self()
+	recorded := shards.NodeOf(state, self.GetId())
+	return recorded != nil && (!isSameRecord(recorded, self) || len(otherIDs(state, self)) > 0)
 }
 
 // Joined reports whether this node is a member and its old IDs have been removed. An old ID remains if a join has
@@ -132,13 +139,13 @@ func (m *Manager) NotJoined() error {
 // Join makes this node a member of its cluster. It asks control's leader, and finds it through the seeds if this node
 // does not know it. cluster is the cluster to which this node's data belongs, or "" if it has none yet.
 //
-// The error is replica.ErrOtherCluster only if a seed belongs to another cluster, and either that cluster has replaced this
-// one, or no peer of this one has responded.
+// The error is replica.ErrOtherCluster only if a seed belongs to another cluster, and no peer of this one has responded. It is a
+// claim.Conflict if a member with this node's name is running.
 func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err error) {
 	defer func() { m.notJoined.Store(&err) }()
 	shard := m.shards.Control()
 	if shard.IsLeader() {
-		return m.join(ctx, m.cfg.Record(), m.cfg.Actor)
+		return m.join(ctx, m.request(), m.cfg.Actor)
 	}
 
 	addresses := slices.Clone(seeds)
@@ -148,12 +155,8 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 
 	var errs []error
 	peerResponded := false // another node of this node's cluster has responded
-	replaced := false      // a seed belongs to a cluster that was restored from this one
 	for i := 0; i < len(addresses) && i < maxSeeds; i++ {
 		id, err := m.identify(ctx, addresses[i], cluster)
-		if errors.Is(err, replica.ErrOtherCluster) && m.cfg.IsSuccessor(ctx, addresses[i]) {
-			replaced = true
-		}
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -174,12 +177,15 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	}
 
 	// If a peer of this node's cluster has responded, the data directory is right and a seed of another cluster is only a
-	// mistake, which Config.OtherCluster has reported. The exception is a cluster that a restore has replaced: its
-	// remaining nodes must stop even though they reach each other.
-	if peerResponded && !replaced {
+	// mistake, which Config.OtherCluster has reported.
+	if peerResponded {
 		errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, replica.ErrOtherCluster) })
 	}
 	return errors.Join(errs...)
+}
+
+func (m *Manager) request() *rpc.JoinRequest {
+	return &rpc.JoinRequest{Node: m.cfg.Record(), Displace: m.cfg.Displace}
 }
 
 // identify returns the ID of the node at address, if it is a member of cluster. An empty cluster stands for any.
@@ -213,10 +219,12 @@ func (m *Manager) joinAt(ctx context.Context, address string) (leader string, er
 	ctx, cancel := context.WithTimeout(ctx, call.JoinTimeout)
 	defer cancel()
 
-	res, err := rpc.NewPeerClient(conn).Join(ctx, &rpc.JoinRequest{Node: m.cfg.Record()})
+	res, err := rpc.NewPeerClient(conn).Join(ctx, m.request())
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("join at %s: %w", address, err)
+	case res.GetOccupied():
+		return "", &claim.Conflict{Reason: res.GetMessage()}
 	case protocol.Code(res.GetCode()) == protocol.NotLeader:
 		return res.GetLeader(), fmt.Errorf("join at %s: %s", address, res.GetMessage())
 	case res.GetCode() != 0:

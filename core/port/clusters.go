@@ -55,9 +55,6 @@ const (
 // ErrUnnamed is wrapped by every refusal of a process of an older release.
 var ErrUnnamed = errors.New("does not name its cluster")
 
-// ErrReplaced is wrapped when this node's cluster has a successor.
-var ErrReplaced = errors.New("replaced by")
-
 // CheckCall refuses a call from a process that belongs to another cluster, or may do so.
 func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) error {
 	if from.Role == pki.Operator || from.Role == pki.Backup {
@@ -144,7 +141,7 @@ func (p *Port) knows(name string) bool {
 func (p *Port) OtherCluster(who, id string) error {
 	advice := "stop the process that is in the wrong one"
 	if slices.Contains(p.cfg.Cluster.RenewedFrom, id) {
-		advice = "that cluster was replaced by this one, so stop the node, run barrage core set-aside, and start it"
+		advice = "this one was restored from it. If that cluster was replaced, stop its node, run barrage core set-aside, and start it; if this one is only a copy, stop this node"
 	}
 	err := fmt.Errorf("%w: %s belongs to cluster %.64q, and core node %s to %q: %s",
 		clusterid.ErrOther, who, id, p.shards.Self().GetId(), p.cfg.Cluster.ID, advice)
@@ -233,9 +230,9 @@ func (p *Port) checkRaft(ctx context.Context, conn *tls.Conn) error {
 		own := p.cfg.Cluster
 		peerClusters := exchangeIDs(conn, own)
 		if slices.Contains(peerClusters[1:], own.ID) {
-			err := fmt.Errorf("cluster %s was %w cluster %.64q, which %s has created by a restore: "+
-				"move this node's data directory away and start it again, so that it joins; to go back to the old cluster instead, stop the new one first",
-				own.ID, ErrReplaced, peerClusters[0], describe(peer))
+			err := fmt.Errorf("%w: %s belongs to cluster %.64q, which is a restored copy of this cluster, %s: "+
+				"stop the copy, unless it is meant to replace this cluster",
+				clusterid.ErrOther, describe(peer), peerClusters[0], own.ID)
 			p.refuse(reasonOther, err)
 			return err
 		}

@@ -31,7 +31,16 @@ func ServeEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bo
 		}
 		return stream.SendMsg(&rpc.ClusterStatusResponse{Nodes: []*rpc.NodeStatus{self}})
 	}
+	return serveBeforeStart(ctx, ln, creds, handle, log)
+}
 
+// ServeStarting is ServeEmpty for a node that has data, but has not opened it yet. It refuses all calls.
+func ServeStarting(ctx context.Context, ln net.Listener, creds *pki.Credentials, log *slog.Logger) (stop func() net.Listener) {
+	refuse := func(any, grpc.ServerStream) error { return status.Error(codes.Unavailable, "this node is starting") }
+	return serveBeforeStart(ctx, ln, creds, refuse, log)
+}
+
+func serveBeforeStart(ctx context.Context, ln net.Listener, creds *pki.Credentials, handle grpc.StreamHandler, log *slog.Logger) (stop func() net.Listener) {
 	server := grpc.NewServer(grpc.Creds(verifiedCreds{}), grpc.UnknownServiceHandler(handle), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxHeaders), grpc.ConnectionTimeout(call.HandshakeTimeout), grpc.WaitForHandlers(true))
 

@@ -30,8 +30,7 @@ type listener struct {
 	ctx     context.Context //nolint:containedctx // the server's lifetime: handshakes end with it
 	ln      net.Listener
 	config  *tls.Config
-	raft    func(*tls.Conn)                  // owns the connection; nil if config offers only gRPC
-	learn   func(name string, from net.Addr) // stores where a core node has connected from
+	raft    func(*tls.Conn) // owns the connection; nil if config offers only gRPC
 	refused func(reason string)
 	removed func(name string) bool // whether a machine was removed; may be nil
 	failed  func(*tls.Conn)        // is told of a handshake that has failed; may be nil
@@ -51,7 +50,7 @@ type listener struct {
 
 func newListener(ctx context.Context, ln net.Listener, config *tls.Config, log *slog.Logger) *listener {
 	return &listener{
-		ctx: ctx, ln: ln, config: config, learn: func(string, net.Addr) {}, refused: func(string) {}, log: log,
+		ctx: ctx, ln: ln, config: config, refused: func(string) {}, log: log,
 		rpc: make(chan net.Conn), handshakes: make(chan struct{}, maxHandshakes), closed: make(chan struct{}), ended: make(chan struct{}),
 	}
 }
@@ -127,9 +126,6 @@ func (l *listener) admit(raw net.Conn) {
 		return
 	}
 
-	if id.Role == pki.Core {
-		l.learn(id.Name, raw.RemoteAddr())
-	}
 	// call.ALPN is gRPC. All other protocols belong to Raft.
 	if conn.ConnectionState().NegotiatedProtocol != call.ALPN {
 		l.raft(conn)

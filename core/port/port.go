@@ -50,8 +50,6 @@ type Config struct {
 	Extension   *Extension // may be nil
 	// Addresses configures the address book. New adds the peers, the credentials and the log.
 	Addresses addressbook.Config
-	// Replaced is called when a member's address is served by a cluster that was renewed from this one.
-	Replaced func(error)
 	// Unary and Stream intercept every gRPC call.
 	Unary  grpc.UnaryServerInterceptor
 	Stream grpc.StreamServerInterceptor
@@ -109,7 +107,6 @@ func (p *Port) RegisterService(desc *grpc.ServiceDesc, impl any) { p.grpc.Regist
 // Serve accepts connections until Close. It passes those for Raft to raft, which then owns them.
 func (p *Port) Serve(ln net.Listener, raft func(net.Conn)) error {
 	l := newListener(p.ctx, ln, p.cfg.Credentials.ServerConfig(append(raftProtocols(p.cfg.Cluster.ID), call.ALPN)...), p.log)
-	l.learn = p.addresses.NoteSource
 	l.extension = p.cfg.Extension
 	l.removed = func(name string) bool { return rpc.MachineRemoved(p.shards.State(), name) }
 	if l.extension != nil {
@@ -119,6 +116,11 @@ func (p *Port) Serve(ln net.Listener, raft func(net.Conn)) error {
 		if err := p.checkRaft(p.ctx, conn); err != nil {
 			_ = conn.Close() // checkRaft has reported it
 			return
+		}
+
+		// A certificate alone does not make a member: a restored copy has the same one.
+		if peer, err := pki.PeerIdentity(conn.ConnectionState()); err == nil {
+			p.addresses.NoteSource(peer.Name, conn.RemoteAddr())
 		}
 		raft(conn)
 	}
@@ -169,26 +171,6 @@ func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // DialRaft opens a Raft connection to a peer, for replica.Config.
 func (p *Port) DialRaft(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := p.dialRaft(ctx, address)
-	// Stop only if the successor is at a member's address. A restored copy that runs elsewhere must not stop the original
-	// cluster.
-	if errors.Is(err, ErrReplaced) {
-		p.cfg.Replaced(err)
-	}
-	return conn, err
-}
-
-// IsSuccessor reports whether the node at address belongs to a cluster that was restored from this node's cluster.
-// Nodes name their earlier clusters in the handshake for Raft.
-func (p *Port) IsSuccessor(ctx context.Context, address string) bool {
-	conn, err := p.dialRaft(ctx, address)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return errors.Is(err, ErrReplaced)
-}
-
-func (p *Port) dialRaft(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
 	defer cancel()
 	raw, err := p.Dial(ctx, address)

@@ -122,7 +122,7 @@ func (l *Level) decision() *rpc.LevelDecision {
 	return l.newestDecision
 }
 
-// Record returns this node's record as it should be. Only this node writes it.
+// Record returns this node's record as it should be. Only this node writes it, except for an address that it has lost.
 func (l *Level) Record() *rpc.Node {
 	n := proto.CloneOf(l.shards.Self())
 	n.Decision = l.decision()

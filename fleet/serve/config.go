@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/restore"
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/edge-node/admission"
@@ -56,6 +57,8 @@ type Config struct {
 	Restore     []string `yaml:"restore" value:"SOURCE" help:"first start: restore these backups or core directories"`
 	Identity    string   `yaml:"restore_identity" value:"FILE" help:"age identity file that decrypts the backups"`
 	RestoreTime string   `yaml:"restore_time" value:"TIME" help:"time at which restored or adopted data resumes: now, backup, or an RFC 3339 time; empty: now"`
+
+	Displace claim.Override `yaml:"displace" value:"HOST:PORT,..." help:"take the place of the core machines at these addresses, although they are running"`
 
 	CertificateLife time.Duration `yaml:"certificate_life" help:"lifetime of the certificates between machines; they are renewed after a third of it"`
 
@@ -171,6 +174,9 @@ func (c Config) Validate() error {
 
 	if c.Join != "" && c.imports() || c.Adopt != "" && len(c.Restore) > 0 {
 		reject("join, adopt, restore: use only one of them")
+	}
+	if err := c.Displace.Validate(); err != nil {
+		reject("%w", err)
 	}
 	if c.JoinForce && c.Join == "" {
 		reject("join_force has no effect without join; remove it")

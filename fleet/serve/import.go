@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/backup/job"
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/restore"
 	"github.com/barrage-im/barrage/filter/bundle"
@@ -31,9 +31,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
-
-// peerProbeTimeout is how long a repeated restore waits for each other machine.
-const peerProbeTimeout = 3 * time.Second
 
 // An importer fills a machine from backups or from a dev server's data. It changes no source.
 type importer struct {
@@ -52,8 +49,13 @@ func (c Config) importID() string {
 // the machine can still start as before.
 func (x importer) begin(ctx context.Context) error {
 	previous, readErr := readMachine(x.m.dir)
-	if err := x.checkNotLeftOver(ctx, previous); err != nil {
-		return err
+
+	// The restore checks the members that its sources list. This machine may know later ones, whose cluster was itself restored.
+	if len(previous.Peers) > 0 {
+		restored := claim.Restore{Address: x.advertisedCore(), Members: append(slices.Clip(previous.Peers), x.advertisedCore())}
+		if err := restored.Check(ctx, x.cfg.Core.Dial.Dial(nil), x.cfg.Displace); err != nil {
+			return endOnConflict(err)
+		}
 	}
 
 	if err := x.m.save(); err != nil {
@@ -69,24 +71,6 @@ func (x importer) begin(ctx context.Context) error {
 	default:
 		return errors.Join(err, previous.save())
 	}
-}
-
-// checkNotLeftOver refuses to repeat a finished import while other machines of its cluster run. The flag may be left over
-// in a container's command line, and the other machines have newer data.
-func (x importer) checkNotLeftOver(ctx context.Context, previous machine) error {
-	if previous.Stage != stageDone || previous.Import != x.m.Import {
-		return nil
-	}
-
-	dialer := net.Dialer{Timeout: peerProbeTimeout}
-	for _, address := range previous.Peers {
-		if conn, err := dialer.DialContext(ctx, "tcp", address); err == nil {
-			_ = conn.Close()
-			return ops.Usagef("this restore has already finished, and its cluster still runs at %s; "+
-				"remove restore and adopt to get the data from there, or stop the other machines to restore again", address)
-		}
-	}
-	return nil
 }
 
 // restore clears what an earlier start has left, and creates the core node's data from the configured sources.
@@ -135,7 +119,7 @@ func (x importer) restoreFrom(ctx context.Context, sources []string) error {
 
 	request := job.Restore{
 		From: sources, IdentityFile: x.cfg.Identity, Time: x.cfg.RestoreTime, Network: network,
-		Data: x.m.path(coreDir), Node: x.m.Name, Advertise: x.advertisedCore(),
+		Data: x.m.path(coreDir), Node: x.m.Name, Advertise: x.advertisedCore(), Displace: x.cfg.Displace,
 		Stdin: os.Stdin, Reporter: jobReporter{"barrage core restore", x.out}, PlanOutput: x.out,
 	}
 	if err := job.CheckNode(request.Node, request.Advertise); err != nil {
@@ -146,6 +130,14 @@ func (x importer) restoreFrom(ctx context.Context, sources []string) error {
 	if fork, ok := errors.AsType[*restore.ForkError](err); ok {
 		fork.Flag = "--restore"
 		return &ops.UsageError{Err: fork}
+	}
+	return endOnConflict(err)
+}
+
+// endOnConflict makes the refusal of a restore end the process, because a person is waiting for its result.
+func endOnConflict(err error) error {
+	if conflict, ok := errors.AsType[*claim.Conflict](err); ok {
+		return ops.Usagef("%s\nto copy the data from the running machines, start without --restore and --adopt", conflict.Reason)
 	}
 	return err
 }

@@ -35,6 +35,7 @@ func (p parts) core() core.Config {
 	node.Advertise = p.advertisedCore()
 	node.Join = p.m.Peers
 	node.Dial = settings.Dial
+	node.Displace = p.cfg.Displace
 	node.Bootstrap = p.m.Stage == stageFounding
 
 	node.Learner = settings.Learner

@@ -110,6 +110,9 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, stdout io
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = s.status.Close() }()
+	defer func() {
+		err = core.IdleIfRefused(ctx, err, log, func(refusal error) { s.status.SetReady("machine", refusal) })
+	}()
 	s.status.SetReady("machine", errors.New("starting"))
 
 	if cfg.tlsMode() == tlsACME {

@@ -5740,6 +5740,7 @@ func (*RelayResponse_Reset_) isRelayResponse_Frame() {}
 type JoinRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Displace      []string               `protobuf:"bytes,2,rep,name=displace,proto3" json:"displace,omitempty"` // addresses of running members whose place the node may take
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5781,12 +5782,20 @@ func (x *JoinRequest) GetNode() *Node {
 	return nil
 }
 
+func (x *JoinRequest) GetDisplace() []string {
+	if x != nil {
+		return x.Displace
+	}
+	return nil
+}
+
 type JoinResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"` // ask there instead
 	State         *ControlState          `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	Occupied      bool                   `protobuf:"varint,5,opt,name=occupied,proto3" json:"occupied,omitempty"` // refused because a member with the node's name is running
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5847,6 +5856,13 @@ func (x *JoinResponse) GetState() *ControlState {
 		return x.State
 	}
 	return nil
+}
+
+func (x *JoinResponse) GetOccupied() bool {
+	if x != nil {
+		return x.Occupied
+	}
+	return false
 }
 
 type ModerateResponse struct {
@@ -7637,14 +7653,16 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04edge\x18\x01 \x01(\x06R\x04edge\x12;\n" +
 	"\aresults\x18\x02 \x01(\v2\x1f.barrage.rpc.v1.ProposalResultsH\x00R\aresults\x121\n" +
 	"\x05reset\x18\x03 \x01(\v2\x19.barrage.rpc.v1.LaneResetH\x00R\x05resetB\a\n" +
-	"\x05frame\"7\n" +
+	"\x05frame\"S\n" +
 	"\vJoinRequest\x12(\n" +
-	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\"\x88\x01\n" +
+	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x1a\n" +
+	"\bdisplace\x18\x02 \x03(\tR\bdisplace\"\xa4\x01\n" +
 	"\fJoinResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x122\n" +
-	"\x05state\x18\x04 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\"\\\n" +
+	"\x05state\x18\x04 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x12\x1a\n" +
+	"\boccupied\x18\x05 \x01(\bR\boccupied\"\\\n" +
 	"\x10ModerateResponse\x12.\n" +
 	"\x06result\x18\x01 \x01(\v2\x16.barrage.rpc.v1.ResultR\x06result\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"a\n" +

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/restore"
 	"github.com/barrage-im/barrage/core/shards"
@@ -38,6 +39,7 @@ type Restore struct {
 	Time         string         // at which the cluster resumes: see restore.ParseTime
 	Erasures     []*rpc.Erasure // besides those that the sources have recorded
 	Abandon      []uint32       // shards that begin empty
+	Displace     claim.Override // members of the old cluster that may still be running
 
 	Network  *outbound.Network // for buckets and URLs; may be nil
 	Stdin    io.Reader
@@ -95,11 +97,17 @@ func (r Restore) Run(ctx context.Context) (*Restored, error) {
 
 	var result *Restored
 	err = r.plan(ctx, target.Scratch, func(b *restore.Build) error {
+		if err := r.checkClaim(ctx, b); err != nil {
+			return err
+		}
 		if err := r.confirm(ctx, b); err != nil {
 			return err
 		}
 		r.Reporter.Progressf("writing %s", r.Data)
 		err := b.Run(ctx, target.New)
+		if err == nil {
+			err = r.saveClaim(b, target.New)
+		}
 		result = &Restored{Cluster: b.Cluster, Node: b.Node.ID, Data: r.Data, Repeated: b.Repeated, Deleted: b.Deleted, Plan: b.Plan}
 		return err
 	})

@@ -80,7 +80,7 @@ func Open(cfg Config) *Book {
 	return b
 }
 
-// NoteSource stores the IP address from which a core node has connected.
+// NoteSource stores the IP address from which a core node has connected. The caller must have accepted its cluster's id.
 func (b *Book) NoteSource(name string, from net.Addr) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
@@ -24,13 +25,26 @@ type savedBook struct {
 	Sources map[string]string `json:"sources"`
 }
 
-func (b *Book) load() {
-	var saved savedBook
-	text, err := os.ReadFile(b.cfg.File)
+func readFile(path string) (saved savedBook, text []byte, err error) {
+	text, err = os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
 	}
+	return saved, text, err
+}
 
+// Saved returns the advertised addresses of the peers that a book had when it last ran. It returns none if the file cannot be
+// read, which Open reports.
+func Saved(path string) []string {
+	saved, _, err := readFile(path)
+	if err != nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(saved.Peers))
+}
+
+func (b *Book) load() {
+	saved, text, err := readFile(b.cfg.File)
 	switch {
 	case err == nil:
 		maps.Copy(b.entries, saved.Peers)

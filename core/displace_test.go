@@ -1,0 +1,363 @@
+package core_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/core/claim"
+	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/peer/addressbook"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+// namesake returns a node with the settings of another one, an empty directory and an address of its own.
+func (c *cluster) namesake(original *node) *node {
+	n := &node{cfg: original.cfg}
+	n.cfg.Data = c.t.TempDir()
+	n.cfg.Listen = "127.0.0.1:0"
+	c.nodes = append(c.nodes, n)
+	return n
+}
+
+// clone returns a namesake with a copy of the original's directory. It restarts the original for that.
+func (c *cluster) clone(original *node) *node {
+	c.t.Helper()
+	c.awaitSavedPeers(original)
+
+	n := c.namesake(original)
+	original.kill(c.t)
+	if err := os.CopyFS(n.cfg.Data, os.DirFS(original.cfg.Data)); err != nil {
+		c.t.Fatal(err)
+	}
+	c.start(original)
+	c.ready(original)
+	c.awaitResponse(original)
+	return n
+}
+
+func (c *cluster) awaitSavedPeers(n *node) {
+	c.t.Helper()
+	eventually(c.t, n.Node()+" has saved its peers", func() bool {
+		state, _ := n.State()
+		return len(addressbook.Saved(filepath.Join(n.cfg.Data, addressbook.FileName))) == len(state.GetNodes())-1
+	})
+}
+
+// awaitResponse waits until all running members reach a node, which takes a moment after its restart.
+func (c *cluster) awaitResponse(n *node) {
+	c.t.Helper()
+	for _, member := range c.nodes {
+		if member.Core == nil {
+			continue
+		}
+		eventually(c.t, member.Node()+" reaches "+n.Node(), func() bool {
+			status, err := c.operator(member).ClusterStatus(c.t.Context(), nil)
+			return err == nil && !slices.Contains(status.GetUnreachable(), n.Node())
+		})
+	}
+}
+
+// failure waits for a node's fatal error, and closes the node.
+func (c *cluster) failure(n *node) error {
+	c.t.Helper()
+	eventually(c.t, n.Node()+" fails", func() bool { return len(n.Failed()) > 0 })
+	err := <-n.Failed()
+	n.kill(c.t)
+	return err
+}
+
+func expectConflict(t *testing.T, err error, occupant *node) {
+	t.Helper()
+	if !errors.As(err, new(*claim.Conflict)) || !strings.Contains(err.Error(), "--displace") || !strings.Contains(err.Error(), occupant.cfg.Advertise) {
+		t.Fatalf("got %v, want a conflict that names %s and the flag", err, occupant.cfg.Advertise)
+	}
+}
+
+// expectVoters waits until some nodes are the only voters of every shard, at their addresses, and follow its leader.
+func (c *cluster) expectVoters(voters ...*node) {
+	c.t.Helper()
+	var want []string
+	for _, n := range voters {
+		want = append(want, n.Node()+"@"+n.cfg.Advertise)
+	}
+	slices.Sort(want)
+
+	for _, n := range voters {
+		c.ready(n)
+		for shard := range uint32(roomShards + 1) {
+			await.Success(c.t, fmt.Sprintf("%s has the voters of shard %d", n.Node(), shard), func() error {
+				var got []string
+				for _, p := range n.Shard(shard).Peers() {
+					if p.Voter {
+						got = append(got, p.ID+"@"+p.Address)
+					}
+				}
+				slices.Sort(got)
+				if !slices.Equal(got, want) {
+					return fmt.Errorf("got %v, want %v", got, want)
+				}
+				return n.Shard(shard).Problem()
+			})
+		}
+	}
+}
+
+func TestEmptyNamesakeReplacesOnlyAMemberThatIsGone(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	first, second, original := c.nodes[0], c.nodes[1], c.nodes[2]
+	c.awaitResponse(original)
+	namesake := c.namesake(original)
+
+	expectConflict(t, c.prepare(namesake)(t.Context()), original)
+	if _, err := datadir.ReadMember(namesake.cfg.Data); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the refused node has stored a membership: %v", err)
+	}
+	c.expectVoters(first, second, original)
+
+	original.kill(t)
+	c.start(namesake)
+	c.expectVoters(first, second, namesake)
+}
+
+// A namesake that looked for its cluster while the original was restarting has passed its own check.
+func TestLeaderRefusesANamesakeThatAlreadyHasAnID(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	original := c.nodes[2]
+	c.awaitResponse(original)
+
+	namesake := c.namesake(original)
+	member := datadir.Member{Node: "n3.2", Cluster: original.Cluster(), Shards: []uint32{1, 2}}
+	if err := member.Write(namesake.cfg.Data); err != nil {
+		t.Fatal(err)
+	}
+	c.start(namesake)
+
+	expectConflict(t, c.failure(namesake), original)
+	c.expectVoters(c.nodes[:3]...)
+}
+
+func TestCloneDoesNotOpenItsReplicas(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	original := c.nodes[2]
+	clone := c.clone(original)
+
+	expectConflict(t, c.prepare(clone)(t.Context()), original)
+
+	// With the original's advertised address, the copy's own log agrees with its settings.
+	clone.advertise = original.cfg.Advertise
+	expectConflict(t, c.prepare(clone)(t.Context()), original)
+
+	c.expectVoters(c.nodes[:3]...)
+}
+
+// Without its saved peers, a clone has nobody to ask before it opens its replicas.
+func TestRunningCloneIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	for _, sameAddress := range []bool{false, true} {
+		t.Run(fmt.Sprint("same advertised address ", sameAddress), func(t *testing.T) {
+			c := startCluster(t, 3)
+			original := c.nodes[2]
+			clone := c.clone(original)
+			if sameAddress {
+				clone.advertise = original.cfg.Advertise
+			}
+			if err := os.Remove(filepath.Join(clone.cfg.Data, addressbook.FileName)); err != nil {
+				t.Fatal(err)
+			}
+
+			c.start(clone)
+
+			expectConflict(t, c.failure(clone), original)
+			c.expectVoters(c.nodes[:3]...)
+		})
+	}
+}
+
+func TestOriginalIsRefusedAfterItsDirectoryHasMoved(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	original := c.nodes[2]
+	moved := c.clone(original)
+	original.kill(t)
+	c.start(moved)
+	c.expectVoters(c.nodes[0], c.nodes[1], moved)
+	c.awaitResponse(moved)
+
+	expectConflict(t, c.prepare(original)(t.Context()), moved)
+}
+
+func TestDisplaceOverridesTheRefusal(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	for name, newcomerOf := range map[string]func(*cluster, *node) *node{"empty": (*cluster).namesake, "copy": (*cluster).clone} {
+		t.Run(name, func(t *testing.T) {
+			c := startCluster(t, 3)
+			original := c.nodes[2]
+			c.awaitResponse(original)
+			newcomer := newcomerOf(c, original)
+
+			newcomer.cfg.Displace = claim.Override{c.nodes[1].cfg.Advertise}
+			expectConflict(t, c.prepare(newcomer)(t.Context()), original)
+
+			newcomer.cfg.Displace = claim.Override{original.cfg.Advertise}
+			c.start(newcomer)
+
+			// Two processes must not go on with one ID.
+			if newcomer.Node() == original.Node() {
+				expectConflict(t, c.failure(original), newcomer)
+			}
+			c.expectVoters(c.nodes[0], c.nodes[1], newcomer)
+		})
+	}
+}
+
+func TestNodeThatRespondsAtItsOldAddressTooMayAdvertiseANewOne(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	renamed := c.nodes[2]
+	_, port, _ := net.SplitHostPort(renamed.cfg.Listen)
+	renamed.advertise = net.JoinHostPort("localhost", port)
+
+	c.restart(renamed)
+
+	c.expectVoters(c.nodes...)
+}
+
+func TestNodesThatSwapAddressesRejoin(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 5)
+	fourth, fifth := c.nodes[3], c.nodes[4]
+
+	for range 2 { // there and back
+		fourth.cfg.Listen, fifth.cfg.Listen = fifth.cfg.Listen, fourth.cfg.Listen
+		c.restart(fourth, fifth)
+		c.expectVoters(c.nodes...)
+	}
+}
+
+func TestNodeRejoinsAfterAnotherHasUsedItsAddress(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 5)
+	borrower, owner := c.nodes[3], c.nodes[4]
+	ownAddress := borrower.cfg.Listen
+
+	owner.kill(t)
+	borrower.cfg.Listen = owner.cfg.Listen
+	c.restart(borrower)
+	borrower.cfg.Listen = ownAddress
+	c.restart(borrower)
+
+	// The owner's own logs show nothing of this, and no leader dials it any more.
+	c.start(owner)
+	c.expectVoters(c.nodes...)
+}
+
+func TestTypoInAdvertiseDoesNotTakeAnotherMembersAddress(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	victim, mistyped := c.nodes[1], c.nodes[2]
+	mistyped.advertise = victim.cfg.Advertise
+	mistyped.kill(t)
+
+	c.start(mistyped)
+
+	eventually(t, "the node names the owner of the address", func() bool {
+		return strings.Contains(fmt.Sprint(mistyped.Ready()), "is the address of n2")
+	})
+	state, _ := victim.State()
+	if got := shards.NodeOf(state, "n2").GetAddress(); got != victim.cfg.Advertise {
+		t.Errorf("n2 is recorded at %s, want %s", got, victim.cfg.Advertise)
+	}
+}
+
+func TestRestoreAtAMembersAddressIsRefusedWhileItsClusterRuns(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	first, second, lost := c.nodes[0], c.nodes[1], c.nodes[2]
+	lost.kill(t)
+	source := lost.cfg.Data
+	restored := filepath.Join(t.TempDir(), "restored")
+	restore := []string{"restore", "--from", source, "--data", restored, "--yes"}
+
+	// All running members are named, and all of them must be overridden.
+	for _, override := range [][]string{nil, {"--displace", first.cfg.Advertise}} {
+		_, err := run(t, append(restore, override...)...)
+		expectConflict(t, err, first)
+		expectConflict(t, err, second)
+	}
+	if _, err := os.Stat(restored); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the refused restore has left its directory: %v", err)
+	}
+
+	// The copy of a rehearsal is refused if it is started with the member's settings.
+	offline(t, append(restore, "--advertise", "127.0.0.1:1")...)
+	lost.cfg.Data = restored
+	expectConflict(t, c.prepare(lost)(t.Context()), first)
+
+	// If the operator insists, there are two clusters. The one with a leader goes on, and keeps its data.
+	lost.cfg.Displace = claim.Override{first.cfg.Advertise, second.cfg.Advertise}
+	c.start(lost)
+	c.ready(lost)
+	eventually(t, "the old cluster reports the copy", func() bool {
+		return first.counted(t, refusedTotal, "other_cluster")+second.counted(t, refusedTotal, "other_cluster") > 0
+	})
+	for _, n := range []*node{first, second} {
+		c.ready(n)
+	}
+}
+
+func TestRehearsalIsNotRememberedAsAMember(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	first, absent := c.nodes[0], c.nodes[2]
+	absent.kill(t)
+
+	// The copy connects from another IP address, and listens there at the member's port.
+	const spareIP = "127.0.0.9"
+	_, port, _ := net.SplitHostPort(absent.cfg.Listen)
+	rehearsal := c.namesake(absent)
+	rehearsal.cfg.Listen = net.JoinHostPort(spareIP, port)
+	offline(t, "restore", "--from", absent.cfg.Data, "--data", rehearsal.cfg.Data, "--advertise", rehearsal.cfg.Listen, "--yes")
+	rehearsal.dial = dialFrom(spareIP)
+	c.start(rehearsal)
+
+	conn, err := rehearsal.DialRaft(t.Context(), first.cfg.Advertise)
+	if err == nil {
+		_ = conn.Close()
+		t.Fatal("the copy has got a Raft connection to its source")
+	}
+	c.warns(first, "restored copy")
+
+	if routes := first.Addresses().Expand([]string{absent.cfg.Advertise}); slices.Contains(routes, rehearsal.cfg.Listen) {
+		t.Errorf("the cluster looks for its member at the copy: %v", routes)
+	}
+}
+
+func dialFrom(ip string) func(context.Context, string) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", address)
+	}
+}
