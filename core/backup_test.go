@@ -167,6 +167,8 @@ func TestBackupBelowLevelWritesNothingNew(t *testing.T) {
 	if output := offline(t, c.backupOf(n, "--out", dir)...); !strings.Contains(output, "has not recorded it") {
 		t.Errorf("there is no warning:\n%s", output)
 	}
+	n.kill(t)
+
 	data := filepath.Join(t.TempDir(), "new")
 	offline(t, "restore", "--from", dir, "--data", data, "--yes")
 	if output := offline(t, "inspect", data); !strings.Contains(output, "level 1") {

@@ -57,7 +57,10 @@ func restoreFrom(t *testing.T, sources string, flags ...string) (c *cluster, n *
 	if !slices.Contains(flags, "--time") {
 		flags = append(flags, "--time", "backup")
 	}
-	output = offline(t, append([]string{"restore", "--from", sources, "--data", c.config(1).Data, "--node", "n1", "--yes"}, flags...)...)
+
+	// The source may still be running, so the new node must not ask for its address.
+	restore := []string{"restore", "--from", sources, "--data", c.config(1).Data, "--node", "n1", "--advertise", "127.0.0.1:1", "--yes"}
+	output = offline(t, append(restore, flags...)...)
 	return c, c.add(), output
 }
 
