@@ -25,6 +25,7 @@ type world struct {
 	leader  string
 	voters  []string // empty: all nodes
 	down    []string // nodes that do not respond
+	missed  []string // nodes that respond, but do not follow the leader
 	noEdge  []string // regions without an edge
 	deaf    bool     // edges have not received the change of their region's state
 }
@@ -51,7 +52,12 @@ func (w world) view() *region.View {
 	var responses []*rpc.NodeStatus
 	for _, n := range state.Nodes {
 		if !slices.Contains(w.down, n.Id) {
-			responses = append(responses, &rpc.NodeStatus{Node: n, Shards: []*rpc.ShardStatus{{Shard: 1, Term: 2, Leader: w.leader, Voters: all}}})
+			replica := &rpc.ShardStatus{Shard: 1, Term: 2, Leader: w.leader, Voters: all}
+			if n.Id == w.leader {
+				replica.State = "leader"
+				replica.NotFollowing = w.missed
+			}
+			responses = append(responses, &rpc.NodeStatus{Node: n, Shards: []*rpc.ShardStatus{replica}})
 		}
 	}
 	return region.NewView(state, responses)
@@ -78,6 +84,7 @@ func TestDrainObstacles(t *testing.T) {
 		"the others are drained":        {world{regions: three, leader: "c-eu", states: map[string]string{"us": "drained", "ap": "lost"}}, "last_active no_leader", "return another region"},
 		"another one is drained":        {world{regions: three, leader: "c-eu", states: map[string]string{"us": "drained"}}, "no_majority", "the inactive ones"},
 		"another node is down":          {world{regions: three, leader: "c-eu", down: []string{"c-us"}}, "no_majority", "must keep running"},
+		"another node does not follow":  {world{regions: three, leader: "c-eu", missed: []string{"c-us"}}, "no_majority", "must keep running"},
 		"no edges elsewhere":            {world{regions: three, leader: "c-eu", noEdge: []string{"us", "ap"}}, "no_edge", "start edges"},
 		"all voters stand here":         {world{regions: three, leader: "c-eu", voters: []string{"c-eu"}}, "no_leader", "start voters in other regions"},
 		"it has no voter":               {world{regions: three, leader: "c-us", voters: []string{"c-us"}}, "", ""},
