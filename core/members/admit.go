@@ -85,9 +85,9 @@ func formerHolder(state *rpc.ControlState, node *rpc.Node) *rpc.Node {
 }
 
 // placeholder returns an address for a member that has lost its own, until it reports a new one. Raft refuses two members at one
-// address, so without it two nodes could not swap theirs. The domain never resolves (RFC 6761). The port stays, so that peers can
-// still try it at the IP address from which the member connects.
+// address, so without it two nodes could not swap theirs. The host is not a valid name, so dialling it fails without a DNS
+// query. The port stays, so that peers can still try it at the IP address from which the member connects.
 func placeholder(id, lostAddress string) string {
 	_, port, _ := net.SplitHostPort(lostAddress) // another node has responded there, so it is valid
-	return net.JoinHostPort(id+".invalid", port)
+	return net.JoinHostPort("unknown("+id+")", port)
 }
