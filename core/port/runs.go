@@ -33,7 +33,7 @@ func RunsAt(ctx context.Context, dial dialer.Dial, address string, clusters []st
 		secure.NextProtos = append(secure.NextProtos, alpnRaftOf+cluster)
 	}
 	if len(clusters) == 0 {
-		secure.NextProtos = []string{alpnOther}
+		secure.NextProtos = []string{ALPNRaft} // it names no cluster
 	}
 
 	conn := tls.Client(raw, secure)
