@@ -102,6 +102,9 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, log *slog
 	status.SetReady("core", errors.New("starting"))
 
 	c, err := Start(ctx, cfg, Options{Log: log, Registry: status.Registry(), waiting: func(err error) { status.SetReady("core", err) }})
+	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		return nil // it was stopped while it asked its peers
+	}
 	if err != nil {
 		return err
 	}
