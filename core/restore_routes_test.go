@@ -121,7 +121,7 @@ func TestRenewNeedsEveryShardFromSomeNode(t *testing.T) {
 
 	renewed := filepath.Join(t.TempDir(), "new")
 	offline(t, "renew", "--data", one+","+two, "--to", renewed)
-	c, n, _ := restoreFrom(t, renewed, "--advertise", "127.0.0.1:1")
+	c, n, _ := restoreFrom(t, renewed)
 	for _, room := range rooms {
 		c.shows(n, room, "ann hello")
 	}
