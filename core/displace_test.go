@@ -202,6 +202,28 @@ func TestOriginalIsRefusedAfterItsDirectoryHasMoved(t *testing.T) {
 	expectConflict(t, c.prepare(original)(t.Context()), moved)
 }
 
+func TestReplacedNodeIsToldThatItWasRemoved(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	original := c.nodes[2]
+	c.awaitSavedPeers(original)
+	original.kill(t)
+	replacement := c.namesake(original)
+	c.start(replacement)
+	c.expectVoters(c.nodes[0], c.nodes[1], replacement)
+	for _, n := range c.nodes[:2] {
+		eventually(t, n.Node()+" knows of the removal", func() bool {
+			state, _ := n.State()
+			return shards.NodeOf(state, "n3") == nil
+		})
+	}
+
+	c.start(original)
+
+	eventually(t, "the node reports its removal", func() bool { return strings.Contains(fmt.Sprint(original.Ready()), "was removed") })
+}
+
 func TestDisplaceOverridesTheRefusal(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()

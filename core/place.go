@@ -93,6 +93,11 @@ func (p place) ask(ctx context.Context, peers []string) members.Responses {
 
 // checkName returns a claim.Conflict if a peer reaches another process under this node's name. startedMS identifies this process.
 func (p place) checkName(peer members.SeedResponse, startedMS int64) error {
+	// A removed node cannot take anybody's place. It gets the advice for removed nodes instead.
+	if slices.ContainsFunc(peer.State.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == p.member.Node && n.GetRemoved() }) {
+		return nil
+	}
+
 	others := slices.DeleteFunc(slices.Clone(peer.Running), func(status *rpc.NodeStatus) bool {
 		return status.GetNode().GetId() == p.member.Node && status.GetStartedMs() == startedMS
 	})
