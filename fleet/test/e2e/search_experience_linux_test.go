@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,7 +35,7 @@ func (s *search) markFaulty(processes ...*rig.Process) {
 
 // recordRound reads the status once a second, until stop. It never asks the victim: an isolated node cannot tell on
 // which side the fault is.
-func (s *search) recordRound(t *testing.T, round faultRound, victim, bystander *rig.Process) (stop func()) {
+func (s *search) recordRound(t *testing.T, round faultRound, victim, bystander *rig.Process, healthy *roster) (stop func()) {
 	observers := slices.DeleteFunc(slices.Clone(s.Cores), func(p *rig.Process) bool { return p == victim || p == bystander })
 	observers = append(observers, bystander) // a story may stop the others
 
@@ -46,6 +47,7 @@ func (s *search) recordRound(t *testing.T, round faultRound, victim, bystander *
 				continue
 			}
 
+			healthy.observe(status.GetState())
 			s.dropFirstEdges(status.GetState())
 			sample := sampleOf(problem.Summarize(status, time.Now()), s.now())
 			record.samples = append(record.samples, sample)
@@ -73,13 +75,20 @@ func (s *search) dropFirstEdges(state *rpc.ControlState) {
 	}
 }
 
+// strangerWarning matches the warning of a node that has refused a process of another cluster. It blames that process.
+var strangerWarning = regexp.MustCompile(`another cluster: (core \S+) belongs to`)
+
 // sampleOf reads sources such as "edge e1", "core node c1" and, for a node that was replaced, "core node c1.2".
 func sampleOf(summary problem.Summary, at time.Duration) statusSample {
 	sample := statusSample{at: at}
 	for _, item := range summary.Problems {
 		sample.problems = append(sample.problems, item.String())
 
-		if words := strings.Fields(item.Source); len(words) > 0 {
+		source := item.Source
+		if match := strangerWarning.FindStringSubmatch(item.String()); match != nil {
+			source = match[1]
+		}
+		if words := strings.Fields(source); len(words) > 0 {
 			name, _, _ := strings.Cut(words[len(words)-1], ".")
 			sample.blamed = append(sample.blamed, name)
 		}

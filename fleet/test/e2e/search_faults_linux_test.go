@@ -22,7 +22,8 @@ import (
 type faultClass int
 
 const (
-	onBystander   faultClass = iota // another core node, which must go on working
+	onMembership  faultClass = iota // an operator's slip: first, because it needs a healthy cluster to copy
+	onBystander                     // another core node, which must go on working
 	onCoreNetwork                   // the victim's links: before onCore, so that a node that starts again is already isolated
 	onCore                          // the victim's process or disk
 	onEdge
@@ -49,6 +50,18 @@ type fault struct {
 	remote bool // the victim must be in remoteRegion
 
 	judge ageJudge // only grey faults have one
+
+	// Only slips have these.
+	mayTakeOver bool // its stranger may rightly replace a member that does not answer
+	stopsVictim bool // the victim is down until the slip ends
+	twoRegions  bool // it restarts two nodes at once, so it needs six
+}
+
+func (f fault) hitsVictim() bool { return f.class == onCore || f.class == onCoreNetwork }
+
+// goesWith reports whether two faults may be in the same round.
+func (f fault) goesWith(g fault) bool {
+	return f.class != g.class && (!f.stopsVictim || !g.hitsVictim()) && (!g.stopsVictim || !f.hitsVictim())
 }
 
 // searchFaults are the faults that are drawn alone and in pairs. A change of this table changes the schedules of all seeds.
@@ -161,7 +174,7 @@ func drawRounds(source *rand.Rand) []faultRound {
 // namedSchedule returns a long round against the leader for each word, such as "bridge+edge-paused".
 func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 	t.Helper()
-	all := slices.Concat(searchFaults, searchStories, sixNodeFaults, greyFaults)
+	all := slices.Concat(searchFaults, searchStories, sixNodeFaults, greyFaults, searchSlips)
 	for word := range strings.FieldsSeq(text) {
 		if i := slices.IndexFunc(all, func(f fault) bool { return f.name == word && f.class == onCluster }); i >= 0 {
 			rounds = append(rounds, faultRound{faults: all[i : i+1], leader: true, remote: all[i].remote})
@@ -174,8 +187,8 @@ func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 				continue
 			}
 			i := slices.IndexFunc(all, func(f fault) bool { return f.name == name && f.class != onCluster })
-			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == all[i].class }) {
-				t.Fatalf("%s: want a story, a grey fault, one fault, or faults of different classes; fleet/test/e2e/README.md lists them", word)
+			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return !f.goesWith(all[i]) }) {
+				t.Fatalf("%s: want a story, a grey fault, one fault, or faults that go together; fleet/test/e2e/README.md lists them", word)
 			}
 			r.faults = append(r.faults, all[i])
 		}
@@ -250,7 +263,7 @@ func takeDescriptors(t *testing.T, s *search, p *rig.Process) func() {
 	succeed(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &own))
 	limit := func(n uint64) {
 		// A process may change the limits of another one with the same user and group.
-		runTool(t, "", "setpriv", s.inGroup(p, "prlimit", "--pid", fmt.Sprint(p.PID()), fmt.Sprintf("--nofile=%d:", n))...)
+		runTool(t, "", "setpriv", inGroup(s.net.group(p), "prlimit", "--pid", fmt.Sprint(p.PID()), fmt.Sprintf("--nofile=%d:", n))...)
 	}
 	limit(3)
 	return func() {

@@ -73,7 +73,7 @@ func TestSearchForFaults(t *testing.T) {
 func needSearch(t *testing.T) {
 	t.Helper()
 	need.Root(t, "to create network namespaces and mount small disks")
-	for _, program := range []string{"ip", "nft", "iptables", "strace", "setpriv", "prlimit"} {
+	for _, program := range []string{"ip", "nft", "iptables", "strace", "setpriv", "prlimit", "unshare"} {
 		need.Program(t, program)
 	}
 	needClocks(t)
@@ -143,18 +143,11 @@ const searchShards = 4
 
 func runSeed(t *testing.T) {
 	n := seed(t)
-	s := &search{source: rand.New(rand.NewPCG(n, 2)), net: newNetwork(t), stalls: watchStalls(t), changes: rand.New(rand.NewPCG(n, 4))}
+	s := &search{source: faultSource(n), net: newNetwork(t), stalls: watchStalls(t), changes: rand.New(rand.NewPCG(n, 4))}
 	rounds := namedSchedule(t, os.Getenv("BARRAGE_FAULTS"))
-	switch {
-	case len(rounds) > 0:
-		s.sixNodes = anyFault(rounds, needsSixNodes)
-	case hasSixNodes(n):
-		s.sixNodes, rounds = true, sixNodeSchedule(s.source, n/3)
-	case greySchedule(n) != nil:
-		rounds = greySchedule(n)
-	default:
-		rounds = scheduleOf(s.source)
-		addChanges(rounds, n)
+	s.sixNodes = anyFault(rounds, needsSixNodes)
+	if len(rounds) == 0 {
+		rounds, s.sixNodes = seedSchedule(s.source, n)
 	}
 	t.Logf("schedule: %v (six nodes: %t)", rounds, s.sixNodes)
 
@@ -199,6 +192,25 @@ func runSeed(t *testing.T) {
 	if err := commandError(s.CLI(t, 0).Try(t, "core", "compare")); err != nil {
 		t.Errorf("BROKEN replicas: barrage core compare: %v", err)
 	}
+}
+
+func faultSource(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 2)) }
+
+// seedSchedule returns the rounds of a seed, and whether they run on six nodes.
+func seedSchedule(source *rand.Rand, seed uint64) (rounds []faultRound, sixNodes bool) {
+	switch {
+	case seed >= firstSlipSeed:
+		rounds = slipSchedule(source, seed)
+		return rounds, anyFault(rounds, needsSixNodes)
+	case hasSixNodes(seed):
+		return sixNodeSchedule(source, seed/3), true
+	case greySchedule(seed) != nil:
+		return greySchedule(seed), false
+	}
+
+	rounds = scheduleOf(source)
+	addChanges(rounds, seed)
+	return rounds, false
 }
 
 // startCluster starts the cluster that the rounds need.
@@ -286,11 +298,16 @@ func (s *search) play(t *testing.T, r faultRound) {
 		s.change(t, r.change)
 	}
 
-	stopRecording := s.recordRound(t, r, victim, targets[onBystander])
+	healthy := s.newRoster(t, r, victim)
+	slipTarget, healSlip := s.beginSlip(t, r, victim, targets[onBystander])
+	stopRecording := s.recordRound(t, r, victim, targets[onBystander], healthy)
 	var heals, stops []func()
 	var watches []*faultWatch
 	var mayEnd []*rig.Process
 	for _, f := range r.faults {
+		if f.isSlip() {
+			continue
+		}
 		p := targets[f.class]
 		s.markFaulty(p)
 		if f.class == onCluster && !f.isGrey() {
@@ -314,15 +331,32 @@ func (s *search) play(t *testing.T, r faultRound) {
 		stops[i]()
 		w.evaluate(t, r.lasts)
 	}
+	healthy.check(t)
+
 	t.Logf("%s: healing", time.Now().Format(time.StampMilli))
 	for _, heal := range slices.Backward(heals) {
 		heal()
+	}
+
+	// The slip outlasts the other faults, so that the status has a reason to promise something.
+	survivalChecked := false
+	if slipTarget != nil {
+		survivalChecked = s.checkSurvivalDuringSlip(t, slipTarget, targets[onBystander])
+		healthy.checkAt(t, s, targets[onBystander])
+		healSlip()
 	}
 	s.repair(t, mayEnd)
 	if s.sixNodes {
 		s.awaitAllRooms(t)
 	}
 	s.progress(t, 50)
+
+	// A spoiled node may end at any time, and the status would then rightly promise nothing.
+	if slipTarget != nil && !survivalChecked && s.spoiled == nil {
+		s.checkSurvivalAfterSlip(t, slipTarget)
+		s.repair(t, nil)
+	}
+	healthy.check(t)
 }
 
 // pass lets a time go by, in which the test runs.
@@ -420,13 +454,13 @@ func (s *search) start(t *testing.T, p *rig.Process, flags ...string) {
 	t.Helper()
 	bin, args := p.Program, p.Args
 	defer func() { p.Program, p.Args = bin, args }()
-	p.Program, p.Args = "setpriv", s.inGroup(p, slices.Concat([]string{bin}, args, flags)...)
+	p.Program, p.Args = "setpriv", inGroup(s.net.group(p), slices.Concat([]string{bin}, args, flags)...)
 	p.Start(t)
 }
 
-// inGroup returns the arguments with which setpriv runs a command in the group of a process.
-func (s *search) inGroup(p *rig.Process, command ...string) []string {
-	return append([]string{"--regid", fmt.Sprint(s.net.group(p)), "--clear-groups", "--pdeathsig", "keep"}, command...)
+// inGroup returns the arguments with which setpriv runs a command in a group.
+func inGroup(group int, command ...string) []string {
+	return append([]string{"--regid", fmt.Sprint(group), "--clear-groups", "--pdeathsig", "keep"}, command...)
 }
 
 // replace follows docs/runbooks/replica-damaged.md.

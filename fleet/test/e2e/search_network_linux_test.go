@@ -41,6 +41,12 @@ const (
 	firstGroup       = 61000
 )
 
+// Strangers run on a spare machine. No fault touches the connections that they open.
+const (
+	spareHost  = "127.0.0.9"
+	spareGroup = firstGroup - 1
+)
+
 func newNetwork(t *testing.T) *network {
 	t.Helper()
 	if all, err := net.Interfaces(); err != nil || slices.ContainsFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagUp != 0 }) {
@@ -121,6 +127,20 @@ table ip faults {
   }
 }
 `, strings.Join(marks, ", "), strings.Join(n.rules, "\n    ")), "nft", "-f", "-")
+}
+
+// addSpareMachine makes the connections of spareGroup come from spareHost, because nodes remember their peers' IP addresses.
+func (*network) addSpareMachine(t *testing.T) {
+	t.Helper()
+	runTool(t, fmt.Sprintf(`table ip spare
+flush table ip spare
+table ip spare {
+  chain sent {
+    type nat hook postrouting priority 100
+    meta skgid %d snat to %s
+  }
+}
+`, spareGroup, spareHost), "nft", "-f", "-")
 }
 
 func runTool(t *testing.T, input, name string, args ...string) {

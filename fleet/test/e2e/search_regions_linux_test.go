@@ -39,7 +39,7 @@ var sixNodeFaults = []fault{
 func hasSixNodes(seed uint64) bool { return seed%3 == 1 }
 
 func needsSixNodes(f fault) bool {
-	return slices.ContainsFunc(sixNodeFaults, func(g fault) bool { return g.name == f.name })
+	return f.twoRegions || slices.ContainsFunc(sixNodeFaults, func(g fault) bool { return g.name == f.name })
 }
 
 // sixNodeSchedule returns the rounds of the nth seed with six nodes. The first round takes each of sixNodeFaults in
