@@ -27,6 +27,8 @@ type Restore struct {
 	OldIndex uint64 // of the history; 0: there is none
 	// NewerSettings says that the settings come from AddSetting, and not with the history.
 	NewerSettings bool
+	// AcrossFork says that those settings may not continue the history, so their seqs may stand for other messages.
+	AcrossFork bool
 	// LastSplit is the newest split of the routes that has made the shard or taken names from it; nil: none.
 	LastSplit *rpc.Cut
 	// Control is the state of the running cluster that the shard will join; nil if the whole cluster is restored.
@@ -130,7 +132,7 @@ func (rs *Restore) noteRetraction(key, value []byte) error {
 
 	if key[0] == keyspace.Purge {
 		rs.pendingRemovals = append(rs.pendingRemovals, &rpc.Moderate{Room: l.Name(), Action: protocol.Purge, User: string(rest)})
-	} else if len(rest) == 8 {
+	} else if len(rest) == 8 && !rs.AcrossFork {
 		rs.pendingRemovals = append(rs.pendingRemovals, &rpc.Moderate{Room: l.Name(), Action: protocol.Retract, Seq: binary.BigEndian.Uint64(rest)})
 	}
 	return nil
@@ -152,7 +154,7 @@ func (rs *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion
 	}
 
 	planDeletions := func() error { return rs.planDeletions(deletions) }
-	steps := []func() error{rs.readTables, rs.storeShifts, rs.adoptTables, rs.endLeases, planDeletions, rs.applyRemovals}
+	steps := []func() error{rs.readTables, rs.storeShifts, rs.adoptTables, rs.endLeases, planDeletions, rs.planUnpins, rs.applyRemovals}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -263,6 +265,8 @@ func (rs *Restore) applyRemovals() error {
 			continue
 		case code == protocol.OK && m.Repeats != nil:
 			rs.countRepeat(m, res)
+		case code == protocol.OK && m.Configure != nil:
+			// A removed pin is no repeated removal.
 		case code == protocol.OK:
 			rs.Repeated++
 		case code == protocol.NotFound, code == protocol.Trimmed, code == protocol.Future, code == protocol.BadArgument:

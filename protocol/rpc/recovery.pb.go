@@ -101,6 +101,7 @@ type RecoveryBackup struct {
 	NewerSettings bool                   `protobuf:"varint,5,opt,name=newer_settings,json=newerSettings,proto3" json:"newer_settings,omitempty"` // the settings are sent separately, after the history
 	Rooms         uint64                 `protobuf:"varint,6,opt,name=rooms,proto3" json:"rooms,omitempty"`
 	Messages      uint64                 `protobuf:"varint,7,opt,name=messages,proto3" json:"messages,omitempty"`
+	AcrossFork    bool                   `protobuf:"varint,8,opt,name=across_fork,json=acrossFork,proto3" json:"across_fork,omitempty"` // the settings may not continue the history, so their seqs may stand for other messages
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -182,6 +183,13 @@ func (x *RecoveryBackup) GetMessages() uint64 {
 		return x.Messages
 	}
 	return 0
+}
+
+func (x *RecoveryBackup) GetAcrossFork() bool {
+	if x != nil {
+		return x.AcrossFork
+	}
+	return false
 }
 
 type RecoveryChunk struct {
@@ -369,7 +377,7 @@ const file_protocol_rpc_recovery_proto_rawDesc = "" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x126\n" +
-	"\x06backup\x18\x04 \x01(\v2\x1e.barrage.rpc.v1.RecoveryBackupR\x06backup\"\xe0\x01\n" +
+	"\x06backup\x18\x04 \x01(\v2\x1e.barrage.rpc.v1.RecoveryBackupR\x06backup\"\x81\x02\n" +
 	"\x0eRecoveryBackup\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x04R\x03cut\x12#\n" +
 	"\rhistory_index\x18\x02 \x01(\x04R\fhistoryIndex\x12\x1d\n" +
@@ -379,7 +387,9 @@ const file_protocol_rpc_recovery_proto_rawDesc = "" +
 	"settingsMs\x12%\n" +
 	"\x0enewer_settings\x18\x05 \x01(\bR\rnewerSettings\x12\x14\n" +
 	"\x05rooms\x18\x06 \x01(\x04R\x05rooms\x12\x1a\n" +
-	"\bmessages\x18\a \x01(\x04R\bmessages\"\x94\x01\n" +
+	"\bmessages\x18\a \x01(\x04R\bmessages\x12\x1f\n" +
+	"\vacross_fork\x18\b \x01(\bR\n" +
+	"acrossFork\"\x94\x01\n" +
 	"\rRecoveryChunk\x129\n" +
 	"\arequest\x18\x01 \x01(\v2\x1f.barrage.rpc.v1.RecoveryRequestR\arequest\x12\x18\n" +
 	"\ahistory\x18\x02 \x03(\fR\ahistory\x12\x1a\n" +
