@@ -104,6 +104,8 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_ReportDrill_FullMethodName:    {pki.Operator, pki.Federation},
 	rpc.Operator_GetDrills_FullMethodName:      {pki.Operator, pki.Federation},
 
+	rpc.Backups_History_FullMethodName: {pki.Operator, pki.Backup},
+	rpc.Backups_Begin_FullMethodName:   {pki.Operator, pki.Backup},
 	rpc.Backups_Take_FullMethodName:    {pki.Operator, pki.Backup},
 	rpc.Backups_Confirm_FullMethodName: {pki.Operator, pki.Backup},
 

@@ -18,6 +18,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+var errNotMember = errors.New("this node is not a member of a cluster yet; ask another one")
+
 // A backupPart is the frozen state of one shard, on this node or another one.
 type backupPart struct {
 	backup.Shard
@@ -38,7 +40,7 @@ func closeParts(parts []backupPart) {
 // starts again, so that the rooms are where the routes in control's snapshot say they are.
 func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts []backupPart, _ error) {
 	if s.shards.State().GetCluster() == "" {
-		return nil, errors.New("this node is not a member of a cluster yet; ask another one")
+		return nil, errNotMember
 	}
 
 	currentState := func() (state *rpc.ControlState) { // shards.State may be a moment behind the replica

@@ -22,7 +22,8 @@ import (
 
 type backupService struct {
 	rpc.UnimplementedBackupsServer
-	s *Server
+	s   *Server
+	run string // see rpc.BackupHistory
 }
 
 // Take sends a backup from the nearest replicas, once they have everything that their leaders have acknowledged.

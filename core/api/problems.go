@@ -24,6 +24,8 @@ func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.Kno
 		}
 	}
 
+	own = append(own, s.backupForks()...)
+
 	now := time.Now()
 	return &rpc.KnownProblems{
 		Own:            s.cfg.Monitor.Problems(append(own, warnings...)...),

@@ -6,6 +6,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"net"
@@ -176,7 +177,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	rpc.RegisterPeerServer(s.port, peerService{s: s})
 	rpc.RegisterOperatorServer(s.port, operatorService{s: s})
 	rpc.RegisterEventsServer(s.port, eventsService{s: s})
-	rpc.RegisterBackupsServer(s.port, backupService{s: s})
+	rpc.RegisterBackupsServer(s.port, backupService{s: s, run: rand.Text()[:runLength]})
 	rpc.RegisterActivityServer(s.port, s.activity)
 	return s, nil
 }

@@ -108,7 +108,7 @@ func takeBackup(ctx context.Context, c *cli.Call, o *backupOptions) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(reportBackup(c, stored), stored.PruneErr)
+	return errors.Join(reportBackup(c, stored), stored.PruneErr, stored.Fork)
 }
 
 func reportBackup(c *cli.Call, stored *job.Stored) error {

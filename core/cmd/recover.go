@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -101,6 +102,9 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 	}
 	c.Progressf("")
 
+	if err := checkCopy(ctx, c, conn, sources, o.Timeout); err != nil {
+		return err
+	}
 	data, err := restore.ChooseShard(ctx, st.GetState(), req.Shard, sources.List)
 	if err != nil {
 		return err
@@ -111,6 +115,22 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 
 	req.Source, req.Backup = rpc.FromBackup, data.Info
 	return o.run(ctx, c, conn, req, func(send func(*rpc.RecoveryChunk) error) error { return recovery.Send(data, send) })
+}
+
+// checkCopy compares the sources with the history of the running cluster, unless its version is too old to tell.
+func checkCopy(ctx context.Context, c *cli.Call, conn *grpc.ClientConn, sources *restore.Sources, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	history, err := job.ReadHistory(ctx, rpc.NewBackupsClient(conn))
+	if history == nil {
+		return err
+	}
+
+	warnings, err := sources.CheckCopy(history.Cluster, history.Trail)
+	for _, warning := range warnings {
+		fmt.Fprintln(c.Err, "Warning:", warning)
+	}
+	return err
 }
 
 // run shows the plan, asks for confirmation, and recovers the shard. sendBackup is nil unless the source is a backup.

@@ -36,6 +36,9 @@ func NextShard(state *rpc.ControlState) uint32 {
 	return slices.Max(append(rpc.RoomShards(state), state.GetLayout().GetLastShard())) + 1
 }
 
+// recoveryAction identifies the audit record of a recovery.
+const recoveryAction = "recover_shard"
+
 // recoveries applies the steps by which a new shard replaces one that has lost its quorum. Reserve sets a number aside for
 // the new shard. Then either Commit routes the rooms to it, or Abort ends the reservation.
 type recoveries struct{ *Control }
@@ -99,6 +102,6 @@ func (c recoveries) commit(actor string, in *rpc.RecoveryStep) *protocol.Error {
 
 	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), split)})
 	c.editPlacement(rpc.PlacementOf(c.state, split.From).Name, func(p *rpc.Placement) { p.Shards = append(except(p.Shards, split.From), split.To) })
-	c.record(actor, "recover_shard", fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", split.From, split.To, in.Node, in.Source))
+	c.record(actor, recoveryAction, fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", split.From, split.To, in.Node, in.Source))
 	return nil
 }

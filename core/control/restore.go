@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/machine/auditlog"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -17,11 +18,13 @@ const (
 
 // Counts summarises the key-value entries (KVs) of a control shard, as they are read from a backup or a data directory.
 type Counts struct {
-	Erasures  []*rpc.Erasure // the oldest first
-	Deletions Deletions
-	Restores  []string // the details of the audit records that Renew has added
-	Audit     uint64
-	Sum       uint64 // the sum of the KVs' hashes; comparable only within one process
+	Erasures   []*rpc.Erasure // the oldest first
+	Deletions  Deletions
+	Restores   []string // the details of the audit records that Renew has added
+	Recoveries []string // the details of the audit records of recovered shards
+	Audit      uint64
+	Trail      auditlog.Trail
+	Sum        uint64 // the sum of the KVs' hashes; comparable only within one process
 
 	control *Control
 }
@@ -46,8 +49,12 @@ func (c *Counts) Add(key, value []byte) error {
 		if err := proto.Unmarshal(content, record); err != nil {
 			return err
 		}
+		c.Trail = append(c.Trail, auditlog.PointOf(record))
 		if record.Actor == restoreActor && record.Action == restoreAction {
 			c.Restores = append(c.Restores, record.Detail)
+		}
+		if record.Action == recoveryAction {
+			c.Recoveries = append(c.Recoveries, record.Detail)
 		}
 	case keyErasure:
 		c.Erasures = append(c.Erasures, &rpc.Erasure{})
@@ -64,6 +71,9 @@ func (c *Counts) Add(key, value []byte) error {
 	}
 	return nil
 }
+
+// AfterAudit reports whether a key sorts after all audit records, so that Counts.Trail is complete.
+func AfterAudit(key []byte) bool { return key[0] > keyAudit }
 
 // State returns the state that the KVs make, and the wall-clock time of its last entry.
 func (c *Counts) State() (state *rpc.ControlState, wallMS int64) {

@@ -137,12 +137,15 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		return nil, err
 	}
 
-	err = s.Node.SeedShard(split.To, func(draft *replica.Draft) error {
+	var used *rpc.RecoveryBackup // nil: the shard begins empty
+	err = s.Node.SeedShard(split.To, func(draft *replica.Draft) (err error) {
 		switch p.Source {
 		case rpc.FromReplica:
-			return s.fillFromReplica(ctx, draft, split, state)
+			used, err = s.fillFromReplica(ctx, draft, split, state)
+			return err
 		case rpc.FromBackup:
-			return s.fill(ctx, draft, split, receive(req.GetBackup(), recv))
+			used = req.GetBackup()
+			return s.fill(ctx, draft, split, receive(used, recv))
 		}
 		return s.fill(ctx, draft, split, &restore.ShardData{})
 	})
@@ -150,7 +153,8 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		_, _, err = s.makePlan(ctx, req) // check again, because the old shard may have regained its quorum meanwhile
 	}
 	if err == nil {
-		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: split}, Node: p.Node, Source: p.Source})
+		source := restore.DescribeRecoverySource(p.Source, used)
+		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: split}, Node: p.Node, Source: source})
 	}
 	if err != nil {
 		s.Log.Warn("could not recover a shard", "shard", p.Shard, "error", err)
@@ -168,28 +172,32 @@ func (s *Server) record(ctx context.Context, actor string, step *rpc.RecoverySte
 	return s.Control.Change(ctx, &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_RecoveryStep{RecoveryStep: step}}).Err()
 }
 
-func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, split *rpc.Cut, state *rpc.ControlState) error {
+// fillFromReplica writes the new shard from this node's replica of the old one, and returns what that had.
+func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, split *rpc.Cut, state *rpc.ControlState) (*rpc.RecoveryBackup, error) {
 	shard := s.Node.Shard(split.From)
 	if shard == nil {
-		return replica.ErrClosed
+		return nil, replica.ErrClosed
 	}
 	frozen := shard.Freeze(ctx)
 	defer func() { _ = frozen.Close() }()
 
 	source, err := restore.ReplicaSource(state, split.From, frozen)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	data, err := restore.ChooseShard(ctx, state, split.From, []*restore.Source{source})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.fill(ctx, draft, split, data)
+	return data.Info, s.fill(ctx, draft, split, data)
 }
 
 // fill writes the new shard, with the tables, erasures and deletions that control has now.
 func (s *Server) fill(ctx context.Context, draft *replica.Draft, split *rpc.Cut, data *restore.ShardData) error {
-	rebuild := &room.Restore{ID: split.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastSplit: split}
+	rebuild := &room.Restore{
+		ID: split.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), LastSplit: split,
+		NewerSettings: data.Info.GetNewerSettings(), AcrossFork: data.Info.GetAcrossFork(),
+	}
 	if rebuild.OldIndex != 0 { // the source has a history
 		if err := cmp.Or(room.DivideStream(split, split.To, data.History, rebuild.AddHistory), draft.Commit()); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
@@ -32,7 +33,7 @@ func (e *ForkError) Error() string {
 	}
 
 	var text strings.Builder
-	text.WriteString("these sources belong to different clusters, and none is known to continue all the others. Run the command again with one of these timelines:\n")
+	text.WriteString(e.cause() + " Run the command again with one of these timelines:\n")
 	for _, c := range e.candidates {
 		lines := c.describe()
 		for _, removal := range removalsIn(c.sources).missingFromAny(newest).Describe(maxDifferences) {
@@ -40,12 +41,43 @@ func (e *ForkError) Error() string {
 		}
 		fmt.Fprintf(&text, "\n  %s\n    %s %s\n", strings.Join(lines, "\n    "), e.Flag, c.argument())
 	}
-	text.WriteString("\nOnly the erasures and deletions of the chosen timeline are repeated. " +
-		"To avoid this choice, move away the backups of the clusters that you no longer need: their names end in the cluster's id")
+	text.WriteString("\nOnly the erasures and deletions of the chosen timeline are repeated. ")
+
+	if e.hasCopies() {
+		text.WriteString("To tell the copies apart, and to avoid this choice, see " + problem.BackupsForked.Runbook())
+	} else {
+		text.WriteString("To avoid this choice, move away the backups of the clusters that you no longer need: their names end in the cluster's id")
+	}
 	return text.String()
 }
 
-// A candidate is the newest state of one cluster.
+func (e *ForkError) cause() string {
+	if !e.hasCopies() {
+		return "these sources belong to different clusters, and none is known to continue all the others."
+	}
+
+	cause := "copies of one cluster have diverged, as after a clone or a reverted volume."
+	for _, c := range e.candidates {
+		if notices := c.sources[0].notices; len(notices) > 0 {
+			return fmt.Sprintf("%s One of them was refused here: for that one, name the newest backups that %s lists as its own.", cause, strings.Join(notices, " or "))
+		}
+	}
+	return cause
+}
+
+// hasCopies reports whether some cluster has several histories.
+func (e *ForkError) hasCopies() bool {
+	seen := map[string]bool{}
+	for _, c := range e.candidates {
+		if seen[c.cluster] || len(c.sources[0].notices) > 0 {
+			return true
+		}
+		seen[c.cluster] = true
+	}
+	return false
+}
+
+// A candidate is the newest state of one cluster, or of one copy of it.
 type candidate struct {
 	cluster string
 	origin  origin    // zero: unknown, or the cluster was not restored
@@ -53,18 +85,18 @@ type candidate struct {
 	history *Source   // the newest of them with messages; nil: none
 }
 
-// candidates returns a candidate for each cluster among the sources, ancestors first.
+// candidates returns a candidate for each history among the sources, ancestors first.
 func candidates(sources []*Source) (list []candidate) {
 	known := readOrigins(sources)
 	byDescent := func(a, b *Source) int { return len(a.RenewedFrom) - len(b.RenewedFrom) }
 
 	for _, own := range slices.SortedStableFunc(slices.Values(sources), byDescent) {
-		if slices.ContainsFunc(list, func(c candidate) bool { return c.cluster == own.Cluster }) {
+		if slices.ContainsFunc(list, func(c candidate) bool { return slices.Contains(c.sources, own) && c.cluster == own.Cluster }) {
 			continue
 		}
 
 		c := candidate{cluster: own.Cluster, origin: known[own.Cluster]}
-		for _, s := range own.lineage().timeline(sources) {
+		for _, s := range own.lineage().timeline(oneHistoryWith(own, sources)) {
 			if c.history == nil && s.hasHistory() {
 				c.history = s
 			}
@@ -75,6 +107,21 @@ func candidates(sources []*Source) (list []candidate) {
 		list = append(list, c)
 	}
 	return list
+}
+
+// oneHistoryWith returns the sources without those in own's timeline that are from another copy. A source from before a
+// fork fits both sides, and gets the newer one.
+func oneHistoryWith(own *Source, sources []*Source) []*Source {
+	history := []*Source{own}
+	var others []*Source
+	for _, s := range own.lineage().timeline(sources) {
+		if slices.ContainsFunc(history, func(kept *Source) bool { return diverged(s, kept) }) {
+			others = append(others, s)
+		} else {
+			history = append(history, s)
+		}
+	}
+	return without(sources, others)
 }
 
 // describe returns lines by which an operator can recognize the cluster.

@@ -40,6 +40,8 @@ type Choice struct {
 	HistoryTime  time.Time `json:"history_time,omitzero"`
 	Settings     string    `json:"settings_from"`
 	SettingsTime time.Time `json:"settings_time"`
+	// AcrossFork says that the settings may not continue the history, so their seqs may stand for other messages.
+	AcrossFork bool `json:"across_fork,omitempty"`
 	Counts
 
 	history, settings *Part
@@ -113,6 +115,7 @@ func (p *Plan) chooseAll(ctx context.Context, sources []*Source, abandon []uint3
 		if err := cmp.Or(c.history.recount(ctx), c.settings.recount(ctx)); err != nil {
 			return fmt.Errorf("shard %d: %w", id, err)
 		}
+		p.markForks(&c, sources)
 		p.add(c, problems)
 	}
 

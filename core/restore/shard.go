@@ -39,6 +39,10 @@ func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sou
 		return nil, err
 	}
 
+	if err := p.checkOneHistory(sources); err != nil {
+		return nil, err
+	}
+
 	c, problems := p.choose(sources, shard)
 	if c.settings == nil {
 		return nil, errors.New(strings.Join(append(problems, fmt.Sprintf("no source has shard %d: name a backup or a data directory that has it", shard)), "; "))
@@ -46,6 +50,7 @@ func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sou
 	if err := cmp.Or(c.history.recount(ctx), c.settings.recount(ctx)); err != nil {
 		return nil, err
 	}
+	p.markForks(&c, sources)
 	p.add(c, problems)
 
 	d := &ShardData{
@@ -55,6 +60,7 @@ func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sou
 		Settings: func(visit visitor) error { return c.settings.each(ctx, visit) },
 	}
 	if h := c.history; h != nil {
+		d.Info.AcrossFork = c.AcrossFork
 		d.Info.HistoryIndex = h.Index
 		d.Info.HistoryMs = h.Time.UnixMilli()
 		d.Info.Rooms = h.Rooms

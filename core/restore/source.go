@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/machine/auditlog"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
@@ -38,8 +39,10 @@ type Source struct {
 	Level       uint32         `json:"level"`
 	Shards      []*Part        `json:"shards"` // control first
 
-	address string // of the node, for a directory
-	listed  bool   // whether it was found in a folder or an archive, rather than named by the operator
+	address string            // of the node, for a directory
+	listed  bool              // whether it was found in a folder or an archive, rather than named by the operator
+	listing *location.Listing // of that folder; nil: unknown
+	notices []string          // the files in that folder that another copy of the cluster has left
 }
 
 type visitor = func(key, value []byte) error
@@ -64,6 +67,8 @@ type Part struct {
 	erasures                []*rpc.Erasure    // only for the control shard
 	deletions               control.Deletions // only for the control shard
 	restores                []string          // only for the control shard: see parseOrigin
+	recoveries              []string          // only for the control shard: see recoveryPattern
+	trail                   auditlog.Trail    // only for the control shard
 	historySum, settingsSum uint64            // checksums: see room.Counts
 }
 
@@ -108,6 +113,7 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 		return err
 	}
 
+	first := len(all.List)
 	for _, file := range files {
 		err := all.addBackup(ctx, file)
 		if err != nil && len(files) > 1 { // it may be another cluster's, with another key
@@ -117,7 +123,7 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 			return fmt.Errorf("%s: %w", file.Name, err)
 		}
 	}
-	return nil
+	return all.addCopies(ctx, all.List[first:])
 }
 
 // Erasures returns the erasures that any of the sources has recorded, each once.
@@ -183,6 +189,7 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 
 	s.Name = file.Name
 	s.listed = file.Listed
+	s.listing = file.Listing
 	all.List = append(all.List, s)
 	return nil
 }
@@ -306,6 +313,8 @@ func (p *Part) count(each func(visitor) error) error {
 	p.deletions = c.Deletions
 	p.wallClock = c.WallClock()
 	p.restores = c.Restores
+	p.recoveries = c.Recoveries
+	p.trail = c.Trail
 	p.Counts = Counts{
 		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)), Deletions: len(c.Deletions.Records),
 		Policies: len(state.GetPolicies().GetPolicies()), WordLists: len(state.GetFilters()), Webhooks: len(state.GetWebhooks().GetWebhooks()),

@@ -59,6 +59,9 @@ func (p *Plan) chooseTimeline(ctx context.Context, sources []*Source, abandon []
 			return newForkError(sources)
 		}
 	}
+	if err := p.checkOneHistory(sources); err != nil {
+		return err
+	}
 	if err := p.chooseAll(ctx, sources, abandon); err != nil {
 		return err
 	}

@@ -168,6 +168,9 @@ func (b backupSchedule) take(ctx context.Context, log *slog.Logger) (stored bool
 		err = errors.Join(err, fmt.Errorf("the backup to %s is complete, but needs attention: %s", c.To, strings.TrimSpace(warnings.String())))
 	}
 	log.Info("stored a backup", "to", c.To)
+	if result.Fork != nil { // core lists it among the problems, until any backup finds it resolved
+		log.Warn("the backup location is shared with a clone", "error", result.Fork)
+	}
 
 	return true, errors.Join(err, inSection("the backup is complete, but its time could not be saved", b.saveResult(err)))
 }

@@ -111,6 +111,276 @@ func (x *BackupChunk) GetData() []byte {
 	return nil
 }
 
+type BackupHistoryRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupHistoryRequest) Reset() {
+	*x = BackupHistoryRequest{}
+	mi := &file_protocol_rpc_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupHistoryRequest) ProtoMessage() {}
+
+func (x *BackupHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupHistoryRequest.ProtoReflect.Descriptor instead.
+func (*BackupHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_backup_proto_rawDescGZIP(), []int{2}
+}
+
+// BackupHistory includes every record that was acknowledged before the call.
+type BackupHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Run           string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`       // changes whenever the node starts
+	Points        []*AuditPoint          `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"` // the oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupHistory) Reset() {
+	*x = BackupHistory{}
+	mi := &file_protocol_rpc_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupHistory) ProtoMessage() {}
+
+func (x *BackupHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupHistory.ProtoReflect.Descriptor instead.
+func (*BackupHistory) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BackupHistory) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *BackupHistory) GetRun() string {
+	if x != nil {
+		return x.Run
+	}
+	return ""
+}
+
+func (x *BackupHistory) GetPoints() []*AuditPoint {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+// AuditPoint identifies a record in the audit log of control.
+type AuditPoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Digest        uint64                 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditPoint) Reset() {
+	*x = AuditPoint{}
+	mi := &file_protocol_rpc_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditPoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditPoint) ProtoMessage() {}
+
+func (x *AuditPoint) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditPoint.ProtoReflect.Descriptor instead.
+func (*AuditPoint) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AuditPoint) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *AuditPoint) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+type BackupBegin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SettingsOnly  bool                   `protobuf:"varint,1,opt,name=settings_only,json=settingsOnly,proto3" json:"settings_only,omitempty"`
+	Location      string                 `protobuf:"bytes,2,opt,name=location,proto3" json:"location,omitempty"` // a folder or a bucket; empty: another target
+	Forked        bool                   `protobuf:"varint,3,opt,name=forked,proto3" json:"forked,omitempty"`    // another copy of the cluster uses that location
+	Refused       bool                   `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`  // because of the fork, no backup will be stored
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupBegin) Reset() {
+	*x = BackupBegin{}
+	mi := &file_protocol_rpc_backup_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupBegin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupBegin) ProtoMessage() {}
+
+func (x *BackupBegin) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_backup_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupBegin.ProtoReflect.Descriptor instead.
+func (*BackupBegin) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BackupBegin) GetSettingsOnly() bool {
+	if x != nil {
+		return x.SettingsOnly
+	}
+	return false
+}
+
+func (x *BackupBegin) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *BackupBegin) GetForked() bool {
+	if x != nil {
+		return x.Forked
+	}
+	return false
+}
+
+func (x *BackupBegin) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+type BackupBegun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Point         *AuditPoint            `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`                                         // unset: the cluster cannot add the record now
+	MaxAgeSeconds uint64                 `protobuf:"varint,2,opt,name=max_age_seconds,json=maxAgeSeconds,proto3" json:"max_age_seconds,omitempty"` // the next backup with this content is expected within this time; 0: not configured
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupBegun) Reset() {
+	*x = BackupBegun{}
+	mi := &file_protocol_rpc_backup_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupBegun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupBegun) ProtoMessage() {}
+
+func (x *BackupBegun) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_backup_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupBegun.ProtoReflect.Descriptor instead.
+func (*BackupBegun) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_backup_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BackupBegun) GetPoint() *AuditPoint {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *BackupBegun) GetMaxAgeSeconds() uint64 {
+	if x != nil {
+		return x.MaxAgeSeconds
+	}
+	return 0
+}
+
 var File_protocol_rpc_backup_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_backup_proto_rawDesc = "" +
@@ -119,8 +389,27 @@ const file_protocol_rpc_backup_proto_rawDesc = "" +
 	"\rBackupRequest\x12#\n" +
 	"\rsettings_only\x18\x01 \x01(\bR\fsettingsOnly\"!\n" +
 	"\vBackupChunk\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data2\x97\x01\n" +
-	"\aBackups\x12D\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\x16\n" +
+	"\x14BackupHistoryRequest\"o\n" +
+	"\rBackupHistory\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\tR\x03run\x122\n" +
+	"\x06points\x18\x03 \x03(\v2\x1a.barrage.rpc.v1.AuditPointR\x06points\":\n" +
+	"\n" +
+	"AuditPoint\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\x80\x01\n" +
+	"\vBackupBegin\x12#\n" +
+	"\rsettings_only\x18\x01 \x01(\bR\fsettingsOnly\x12\x1a\n" +
+	"\blocation\x18\x02 \x01(\tR\blocation\x12\x16\n" +
+	"\x06forked\x18\x03 \x01(\bR\x06forked\x12\x18\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"g\n" +
+	"\vBackupBegun\x120\n" +
+	"\x05point\x18\x01 \x01(\v2\x1a.barrage.rpc.v1.AuditPointR\x05point\x12&\n" +
+	"\x0fmax_age_seconds\x18\x02 \x01(\x04R\rmaxAgeSeconds2\xaa\x02\n" +
+	"\aBackups\x12N\n" +
+	"\aHistory\x12$.barrage.rpc.v1.BackupHistoryRequest\x1a\x1d.barrage.rpc.v1.BackupHistory\x12A\n" +
+	"\x05Begin\x12\x1b.barrage.rpc.v1.BackupBegin\x1a\x1b.barrage.rpc.v1.BackupBegun\x12D\n" +
 	"\x04Take\x12\x1d.barrage.rpc.v1.BackupRequest\x1a\x1b.barrage.rpc.v1.BackupChunk0\x01\x12F\n" +
 	"\aConfirm\x12\x1c.barrage.rpc.v1.BackupStored\x1a\x1d.barrage.rpc.v1.ControlResultB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
@@ -136,23 +425,34 @@ func file_protocol_rpc_backup_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_backup_proto_rawDescData
 }
 
-var file_protocol_rpc_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_protocol_rpc_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_protocol_rpc_backup_proto_goTypes = []any{
-	(*BackupRequest)(nil), // 0: barrage.rpc.v1.BackupRequest
-	(*BackupChunk)(nil),   // 1: barrage.rpc.v1.BackupChunk
-	(*BackupStored)(nil),  // 2: barrage.rpc.v1.BackupStored
-	(*ControlResult)(nil), // 3: barrage.rpc.v1.ControlResult
+	(*BackupRequest)(nil),        // 0: barrage.rpc.v1.BackupRequest
+	(*BackupChunk)(nil),          // 1: barrage.rpc.v1.BackupChunk
+	(*BackupHistoryRequest)(nil), // 2: barrage.rpc.v1.BackupHistoryRequest
+	(*BackupHistory)(nil),        // 3: barrage.rpc.v1.BackupHistory
+	(*AuditPoint)(nil),           // 4: barrage.rpc.v1.AuditPoint
+	(*BackupBegin)(nil),          // 5: barrage.rpc.v1.BackupBegin
+	(*BackupBegun)(nil),          // 6: barrage.rpc.v1.BackupBegun
+	(*BackupStored)(nil),         // 7: barrage.rpc.v1.BackupStored
+	(*ControlResult)(nil),        // 8: barrage.rpc.v1.ControlResult
 }
 var file_protocol_rpc_backup_proto_depIdxs = []int32{
-	0, // 0: barrage.rpc.v1.Backups.Take:input_type -> barrage.rpc.v1.BackupRequest
-	2, // 1: barrage.rpc.v1.Backups.Confirm:input_type -> barrage.rpc.v1.BackupStored
-	1, // 2: barrage.rpc.v1.Backups.Take:output_type -> barrage.rpc.v1.BackupChunk
-	3, // 3: barrage.rpc.v1.Backups.Confirm:output_type -> barrage.rpc.v1.ControlResult
-	2, // [2:4] is the sub-list for method output_type
-	0, // [0:2] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	4, // 0: barrage.rpc.v1.BackupHistory.points:type_name -> barrage.rpc.v1.AuditPoint
+	4, // 1: barrage.rpc.v1.BackupBegun.point:type_name -> barrage.rpc.v1.AuditPoint
+	2, // 2: barrage.rpc.v1.Backups.History:input_type -> barrage.rpc.v1.BackupHistoryRequest
+	5, // 3: barrage.rpc.v1.Backups.Begin:input_type -> barrage.rpc.v1.BackupBegin
+	0, // 4: barrage.rpc.v1.Backups.Take:input_type -> barrage.rpc.v1.BackupRequest
+	7, // 5: barrage.rpc.v1.Backups.Confirm:input_type -> barrage.rpc.v1.BackupStored
+	3, // 6: barrage.rpc.v1.Backups.History:output_type -> barrage.rpc.v1.BackupHistory
+	6, // 7: barrage.rpc.v1.Backups.Begin:output_type -> barrage.rpc.v1.BackupBegun
+	1, // 8: barrage.rpc.v1.Backups.Take:output_type -> barrage.rpc.v1.BackupChunk
+	8, // 9: barrage.rpc.v1.Backups.Confirm:output_type -> barrage.rpc.v1.ControlResult
+	6, // [6:10] is the sub-list for method output_type
+	2, // [2:6] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_backup_proto_init() }
@@ -167,7 +467,7 @@ func file_protocol_rpc_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_backup_proto_rawDesc), len(file_protocol_rpc_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,6 +21,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
+	Backups_History_FullMethodName = "/barrage.rpc.v1.Backups/History"
+	Backups_Begin_FullMethodName   = "/barrage.rpc.v1.Backups/Begin"
 	Backups_Take_FullMethodName    = "/barrage.rpc.v1.Backups/Take"
 	Backups_Confirm_FullMethodName = "/barrage.rpc.v1.Backups/Confirm"
 )
@@ -29,6 +31,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type BackupsClient interface {
+	// History describes the past of this copy of the cluster, so that a job can recognize the backups of another copy.
+	History(ctx context.Context, in *BackupHistoryRequest, opts ...grpc.CallOption) (*BackupHistory, error)
+	// Begin adds a record to the audit log, which sets this copy's history apart from that of any other.
+	Begin(ctx context.Context, in *BackupBegin, opts ...grpc.CallOption) (*BackupBegun, error)
 	// Take sends a backup file (core/backup) with everything that was acknowledged before the call.
 	Take(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupChunk], error)
 	// Confirm records that a backup has been stored.
@@ -41,6 +47,26 @@ type backupsClient struct {
 
 func NewBackupsClient(cc grpc.ClientConnInterface) BackupsClient {
 	return &backupsClient{cc}
+}
+
+func (c *backupsClient) History(ctx context.Context, in *BackupHistoryRequest, opts ...grpc.CallOption) (*BackupHistory, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BackupHistory)
+	err := c.cc.Invoke(ctx, Backups_History_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *backupsClient) Begin(ctx context.Context, in *BackupBegin, opts ...grpc.CallOption) (*BackupBegun, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BackupBegun)
+	err := c.cc.Invoke(ctx, Backups_Begin_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
 func (c *backupsClient) Take(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupChunk], error) {
@@ -76,6 +102,10 @@ func (c *backupsClient) Confirm(ctx context.Context, in *BackupStored, opts ...g
 // All implementations must embed UnimplementedBackupsServer
 // for forward compatibility.
 type BackupsServer interface {
+	// History describes the past of this copy of the cluster, so that a job can recognize the backups of another copy.
+	History(context.Context, *BackupHistoryRequest) (*BackupHistory, error)
+	// Begin adds a record to the audit log, which sets this copy's history apart from that of any other.
+	Begin(context.Context, *BackupBegin) (*BackupBegun, error)
 	// Take sends a backup file (core/backup) with everything that was acknowledged before the call.
 	Take(*BackupRequest, grpc.ServerStreamingServer[BackupChunk]) error
 	// Confirm records that a backup has been stored.
@@ -90,6 +120,12 @@ type BackupsServer interface {
 // pointer dereference when methods are called.
 type UnimplementedBackupsServer struct{}
 
+func (UnimplementedBackupsServer) History(context.Context, *BackupHistoryRequest) (*BackupHistory, error) {
+	return nil, status.Error(codes.Unimplemented, "method History not implemented")
+}
+func (UnimplementedBackupsServer) Begin(context.Context, *BackupBegin) (*BackupBegun, error) {
+	return nil, status.Error(codes.Unimplemented, "method Begin not implemented")
+}
 func (UnimplementedBackupsServer) Take(*BackupRequest, grpc.ServerStreamingServer[BackupChunk]) error {
 	return status.Error(codes.Unimplemented, "method Take not implemented")
 }
@@ -115,6 +151,42 @@ func RegisterBackupsServer(s grpc.ServiceRegistrar, srv BackupsServer) {
 		t.testEmbeddedByValue()
 	}
 	s.RegisterService(&Backups_ServiceDesc, srv)
+}
+
+func _Backups_History_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BackupHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupsServer).History(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Backups_History_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupsServer).History(ctx, req.(*BackupHistoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Backups_Begin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BackupBegin)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupsServer).Begin(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Backups_Begin_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupsServer).Begin(ctx, req.(*BackupBegin))
+	}
+	return interceptor(ctx, in, info, handler)
 }
 
 func _Backups_Take_Handler(srv interface{}, stream grpc.ServerStream) error {
@@ -153,6 +225,14 @@ var Backups_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "barrage.rpc.v1.Backups",
 	HandlerType: (*BackupsServer)(nil),
 	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "History",
+			Handler:    _Backups_History_Handler,
+		},
+		{
+			MethodName: "Begin",
+			Handler:    _Backups_Begin_Handler,
+		},
 		{
 			MethodName: "Confirm",
 			Handler:    _Backups_Confirm_Handler,

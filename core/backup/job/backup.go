@@ -43,6 +43,8 @@ type Stored struct {
 	Took   time.Duration
 	// PruneErr says why expired backups remain. The new one is good in spite of it.
 	PruneErr error
+	// Fork, if not nil, says that another copy of the cluster uses the location, so no backups were removed.
+	Fork error
 }
 
 // Take takes the backup from the first node that begins to send one.
@@ -74,12 +76,13 @@ func (b Backup) Take(ctx context.Context) (*Stored, error) {
 type attempt struct {
 	Backup
 
-	begun  atomic.Bool // whether the target may have received data
-	inRecv atomic.Bool // whether the attempt is waiting for the node rather than the target
+	begun    atomic.Bool // whether it is too late to try another node
+	atTarget atomic.Bool // whether the attempt is waiting for the target rather than the node
 
-	stream rpc.Backups_TakeClient
-	unread []byte
-	copyTo io.Writer // gets what is received
+	stream      rpc.Backups_TakeClient
+	closeStream context.CancelFunc
+	unread      []byte
+	copyTo      io.Writer // gets what is received
 
 	result Stored
 }
@@ -114,7 +117,7 @@ func (a *attempt) run(ctx context.Context) error {
 		err = errors.New("interrupted")
 	case <-stall.C:
 		err = fmt.Errorf("the target %s has accepted nothing for %s: check it, or wait longer with --timeout", location.Public(a.Target.Name), a.Core.Timeout)
-		if a.inRecv.Load() || !a.begun.Load() {
+		if !a.atTarget.Load() {
 			err = fmt.Errorf("core node %s has sent nothing for %s: choose another one with --server", a.Core.Server, a.Core.Timeout)
 		}
 	}
@@ -129,14 +132,20 @@ func (a *attempt) run(ctx context.Context) error {
 
 // store copies the node's stream to the target, and checks the backup in the same pass.
 func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error) {
-	if a.stream, err = core.Take(ctx, &rpc.BackupRequest{SettingsOnly: a.SettingsOnly}); err != nil {
+	if err := a.checkLocation(ctx, core); err != nil {
 		return err
 	}
 
 	// The file's name depends on the header, so the first bytes are buffered until the target is open.
 	var headerBuf bytes.Buffer
-	a.copyTo = &headerBuf
-	r, err := backup.NewReader(a)
+	r, err := a.open(ctx, core, &headerBuf)
+
+	// Names have whole seconds, and a clone has the original's schedule. Its backup must not be replaced.
+	for err == nil && a.result.Fork != nil && a.Target.Listing.Has(r.Header) {
+		a.closeStream()
+		time.Sleep(time.Second)
+		r, err = a.open(ctx, core, &headerBuf)
+	}
 	if err != nil {
 		return err
 	}
@@ -160,12 +169,26 @@ func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error)
 	return err
 }
 
+// open asks the node for a backup, and reads its header. received gets the bytes that have arrived so far.
+func (a *attempt) open(ctx context.Context, core rpc.BackupsClient, received *bytes.Buffer) (_ *backup.Reader, err error) {
+	ctx, a.closeStream = context.WithCancel(ctx)
+	if a.stream, err = core.Take(ctx, &rpc.BackupRequest{SettingsOnly: a.SettingsOnly}); err != nil {
+		return nil, err
+	}
+
+	received.Reset()
+	a.copyTo = received
+	a.unread = nil
+	a.result.Bytes = 0
+	return backup.NewReader(a)
+}
+
 // Read implements io.Reader for the node's stream. It also writes all that it receives to a.copyTo.
 func (a *attempt) Read(p []byte) (int, error) {
 	for len(a.unread) == 0 {
-		a.inRecv.Store(true)
+		a.atTarget.Store(false)
 		chunk, err := a.stream.Recv()
-		a.inRecv.Store(false)
+		a.atTarget.Store(true)
 		a.Target.Progress()
 		if err != nil {
 			return 0, err

@@ -1,6 +1,7 @@
 package location
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -61,7 +62,12 @@ func ParseIdentities(text string) (Identities, error) {
 	return all, nil
 }
 
-func (ids Identities) decrypt(from io.Reader) (io.Reader, error) {
+func (ids Identities) decryptIfNeeded(file io.Reader) (io.Reader, error) {
+	from := bufio.NewReaderSize(file, ageChunk)
+	if !begins(from, ageMagic) {
+		return from, nil
+	}
+
 	if len(ids) == 0 {
 		return nil, errors.New("this backup is encrypted: name the file with its secret key in --identity")
 	}

@@ -9,12 +9,10 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
@@ -63,85 +61,83 @@ func CheckBucket(name string) error {
 	return nil
 }
 
-// list returns the backups directly under the prefix.
-func (b *bucketClient) list(ctx context.Context, progress func()) (catalog, error) {
-	all := catalog{}
+// The methods of directory close their connections, because a Listing has no Close.
+
+func (b *bucketClient) path(name string) string { return b.url(b.key + name) }
+
+func (b *bucketClient) names(ctx context.Context, progress func()) (names []string, _ error) {
+	defer b.close()
 	for object := range b.s3.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.key}) {
 		if object.Err != nil {
 			return nil, b.explain("list", b.key, object.Err)
 		}
 		progress()
-		all.add(strings.TrimPrefix(object.Key, b.key), object.Key)
+		names = append(names, strings.TrimPrefix(object.Key, b.key))
 	}
-	return all, context.Cause(ctx) // a cancelled listing just ends
+	return names, context.Cause(ctx) // a cancelled listing just ends
 }
 
-func (t Target) storeInBucket(ctx context.Context, h backup.Header, write func(io.Writer) error) (string, error) {
-	b, err := openBucket(t.Name, t.Network)
+func (b *bucketClient) open(ctx context.Context, name string) (io.ReadCloser, error) {
+	body, _, _, err := b.s3.GetObject(ctx, b.bucket, b.key+name, minio.GetObjectOptions{})
+	return body, b.explain("download", b.key+name, err)
+}
+
+func (b *bucketClient) fetch(ctx context.Context, name, scratch string) (string, error) {
+	defer b.close()
+	dir, err := os.MkdirTemp(scratch, "bucket")
 	if err != nil {
 		return "", err
 	}
+
+	ctx, progress, cancel := withStallTimeout(ctx)
+	defer cancel()
+	key := b.key + name
+	to := filepath.Join(dir, path.Base(key))
+	return to, b.explain("download", key, b.download(ctx, key, to, progress))
+}
+
+func (b *bucketClient) storeBackup(ctx context.Context, name string, write func(io.Writer) error, progress func()) error {
 	defer b.close()
+	return b.upload(ctx, b.key+name, write, progress)
+}
 
-	// Listing comes first, so that two concurrent runs cannot remove each other's backups.
-	var earlier catalog
-	if t.Keep > 0 {
-		earlier, err = b.list(ctx, t.Progress) // a backup is worth taking even if this fails
-	}
+func (b *bucketClient) storeText(ctx context.Context, name, text string) error {
+	defer b.close()
+	sums := checksums([]byte(text))
+	options := minio.PutObjectOptions{DisableContentSha256: sums.DisableContentSha256}
+	_, err := b.s3.PutObject(ctx, b.bucket, b.key+name, strings.NewReader(text), int64(len(text)), sums.Md5Base64, sums.Sha256Hex, options)
+	return b.explain("upload", b.key+name, err)
+}
 
-	key := b.key + fileName(h)
-	if err := b.upload(ctx, key, write, t.Progress); err != nil {
-		return "", err
-	}
-
-	t.warn(earlier.warnings(h, key, t.Keep))
-	for _, old := range earlier.expired(h, key, t.Keep) {
-		t.Progress()
-		if err = b.explain("delete", old, b.s3.RemoveObject(ctx, b.bucket, old, minio.RemoveObjectOptions{})); err != nil {
-			break
-		}
-	}
-	return b.url(key), notRemoved(b.url(key), err)
+func (b *bucketClient) remove(ctx context.Context, name string) error {
+	defer b.close()
+	return b.explain("delete", b.key+name, b.s3.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{}))
 }
 
 // findInBucket downloads one backup, or the newest of each series under a prefix.
-func findInBucket(ctx context.Context, name, scratch string, network *outbound.Network) (files []File, _ error) {
+func findInBucket(ctx context.Context, name, scratch string, network *outbound.Network) ([]File, error) {
 	b, err := openBucket(name, network)
 	if err != nil {
 		return nil, err
 	}
-	defer b.close()
 
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stall := time.AfterFunc(downloadStall, func() { cancel(errStalled) })
-	defer stall.Stop()
-	progress := func() { stall.Reset(downloadStall) }
-
-	keys := []string{b.key}
-	if !b.isObject() {
-		all, err := b.list(ctx, progress)
+	if b.isObject() {
+		path, err := b.fetch(ctx, "", scratch)
 		if err != nil {
 			return nil, err
 		}
-		keys = all.newest()
-		if len(keys) == 0 {
-			return nil, fmt.Errorf("%s has no backups with the names that barrage gives them: check the prefix, or name an object that ends in .backup", b.url(b.key))
-		}
+		return []File{{Name: b.path(""), path: path}}, nil
 	}
 
-	dir, err := os.MkdirTemp(scratch, "bucket")
-	if err != nil {
-		return nil, err
+	listCtx, progress, cancel := withStallTimeout(ctx)
+	listing := newListing(listCtx, b, progress)
+	cancel()
+
+	files, err := listing.fetchNewest(ctx, scratch)
+	if err == nil && len(files) == 0 {
+		err = fmt.Errorf("%s has no backups with the names that barrage gives them: check the prefix, or name an object that ends in .backup", b.url(b.key))
 	}
-	for _, key := range keys {
-		file := File{Name: b.url(key), Listed: !b.isObject(), path: filepath.Join(dir, path.Base(key))}
-		if err := b.download(ctx, key, file.path, progress); err != nil {
-			return nil, b.explain("download", key, err)
-		}
-		files = append(files, file)
-	}
-	return files, nil
+	return files, err
 }
 
 func (b *bucketClient) download(ctx context.Context, key, to string, progress func()) error {

@@ -85,6 +85,7 @@ func TestBucket(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *s3test.Server){
 		"keep": testBucketKeep, "concurrent": testConcurrentBackups, "multipart": testMultipart, "failures": testFailedUploads,
 		"typos": testBucketTypos, "identity": testWorkloadIdentity, "signed URL": testSignedURL,
+		"marks": func(t *testing.T, _ *s3test.Server) { testMarks(t, bucket+"marks/") },
 	} {
 		t.Run(name, func(t *testing.T) { test(t, s) })
 	}

@@ -12,10 +12,10 @@ import (
 
 func TestBackupsExpireOnlyWithALimit(t *testing.T) {
 	header := backup.Header{Cluster: "ours"}
-	stored := catalog{seriesOf(fileName(header)): {"old", "new"}}
+	stored := catalog{seriesOf(fileName(header)): {"old", fileName(header)}}
 
 	for keep, want := range map[int][]string{0: nil, 1: {"old"}, 2: nil} {
-		if got := stored.expired(header, "new", keep); !slices.Equal(got, want) {
+		if got := stored.expired(header, keep, nil); !slices.Equal(got, want) {
 			t.Errorf("keeping %d: %q expire, want %q", keep, got, want)
 		}
 	}
@@ -30,7 +30,7 @@ func TestDateInFutureHidesNoBackup(t *testing.T) {
 	var names []string
 	for _, year := range []int{2001, 2002, 9000} {
 		name := fileName(datedBackup("A", year))
-		stored.add(name, name)
+		stored.add(name)
 		names = append(names, name)
 	}
 

@@ -1,8 +1,11 @@
 package location
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -36,22 +39,52 @@ func seriesOf(name string) string {
 	return ""
 }
 
-func list(dir string) (catalog, error) {
-	entries, err := os.ReadDir(dir)
-	all := catalog{}
-	for _, e := range entries {
-		all.add(e.Name(), filepath.Join(dir, e.Name()))
+// A folder is a directory on this machine.
+type folder string
+
+func (f folder) path(name string) string { return filepath.Join(string(f), name) }
+
+func (f folder) names(context.Context, func()) (names []string, _ error) {
+	entries, err := os.ReadDir(string(f))
+	if errors.Is(err, fs.ErrNotExist) { // the first backup creates it
+		return nil, nil
 	}
-	return all, err
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names, err
 }
 
-func newestIn(dir string) ([]string, error) {
-	all, err := list(dir)
-	paths := all.newest()
-	if err == nil && len(paths) == 0 {
+func (f folder) open(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(f.path(name))
+}
+
+func (f folder) fetch(_ context.Context, name, _ string) (string, error) { return f.path(name), nil }
+
+func (f folder) storeBackup(_ context.Context, name string, write func(io.Writer) error, progress func()) error {
+	return storeFile(f.path(name), write, progress)
+}
+
+func (f folder) storeText(_ context.Context, name, text string) error {
+	if err := os.MkdirAll(string(f), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(f.path(name), []byte(text), 0o600)
+}
+
+func (f folder) remove(_ context.Context, name string) error {
+	if err := os.Remove(f.path(name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func findInFolder(ctx context.Context, dir string) ([]File, error) {
+	files, err := newListing(ctx, folder(dir), func() {}).fetchNewest(ctx, "")
+	if err == nil && len(files) == 0 {
 		err = fmt.Errorf("%s has neither a node's data nor backups with the names that barrage gives them: name the files, or a folder within it, such as set-aside-TIME", dir)
 	}
-	return paths, err
+	return files, err
 }
 
 // Renamed returns the backups in a folder that Find does not consider.
@@ -65,20 +98,6 @@ func Renamed(dir string) (paths []string) {
 		}
 	}
 	return paths
-}
-
-func (t Target) storeInFolder(h backup.Header, write func(io.Writer) error) (string, error) {
-	path := filepath.Join(t.Name, fileName(h))
-	if err := t.storeFile(path, write); err != nil || t.Keep == 0 {
-		return path, err
-	}
-
-	all, err := list(t.Name)
-	t.warn(all.warnings(h, path, t.Keep))
-	for old := all.expired(h, path, t.Keep); err == nil && len(old) > 0; old = old[1:] {
-		err = os.Remove(old[0])
-	}
-	return path, notRemoved(path, err)
 }
 
 // removeAbandoned removes what killed backups have left. If that fails, the next backup tries again.

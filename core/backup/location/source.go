@@ -14,14 +14,21 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
 )
 
-// NamedRecord is the PAX record that marks a backup in a tar archive as named by the operator. See File.Listed.
-const NamedRecord = "BARRAGE.named"
+// The PAX records of a backup in a tar archive.
+const (
+	// NamedRecord marks the backup as named by the operator. See File.Listed.
+	NamedRecord = "BARRAGE.named"
+	// ListingRecord has the Listing.Summary of the place where the backup was found.
+	ListingRecord = "BARRAGE.listing"
+)
 
 // A File is a backup that can be read several times.
 type File struct {
 	Name string // for people
 	// Listed says that the backup was found in a folder, under a prefix or in an archive, and was not named itself.
 	Listed bool
+	// Listing has the other files of that folder or prefix; nil: unknown.
+	Listing *Listing
 
 	path string
 }
@@ -57,11 +64,7 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string, net
 	case info.Mode().IsRegular():
 		return []File{NamedFile(name)}, nil
 	case info.IsDir():
-		paths, err := newestIn(name)
-		for _, path := range paths {
-			files = append(files, File{Name: path, Listed: true, path: path})
-		}
-		return files, err
+		return findInFolder(ctx, name)
 	}
 
 	// A named pipe or a device can be read only once.
@@ -93,6 +96,7 @@ func spool(name string, from io.Reader, scratch string) (files []File, _ error) 
 	}
 
 	archive := tar.NewReader(r)
+	listings := map[string]*Listing{} // by their summaries, so that the files of one location share theirs
 	for {
 		h, err := archive.Next()
 		switch {
@@ -103,6 +107,12 @@ func spool(name string, from io.Reader, scratch string) (files []File, _ error) 
 		case h.Typeflag == tar.TypeReg:
 			// The name will be printed, so its control characters are escaped.
 			file := File{Name: strings.Trim(fmt.Sprintf("%q", h.Name), `"`), Listed: h.PAXRecords[NamedRecord] == ""}
+			if summary := h.PAXRecords[ListingRecord]; summary != "" {
+				if listings[summary] == nil {
+					listings[summary] = &Listing{names: strings.Fields(summary)}
+				}
+				file.Listing = listings[summary]
+			}
 			if err := add(file, archive); err != nil {
 				return nil, err
 			}
@@ -117,11 +127,7 @@ func (f File) Open(ids Identities) (io.Reader, io.Closer, error) {
 		return nil, nil, err
 	}
 
-	r := bufio.NewReaderSize(file, ageChunk)
-	if !begins(r, ageMagic) {
-		return r, file, nil
-	}
-	plain, err := ids.decrypt(r)
+	plain, err := ids.decryptIfNeeded(file)
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
 	}

@@ -35,6 +35,11 @@ type Target struct {
 	Progress func()
 	// Warn, if set, is told of backups that Keep cannot deal with.
 	Warn func(text string)
+
+	// Listing, if set, is the result of List. Only backups in it can expire.
+	Listing *Listing
+	// Mark, if set, is stored beside the backup in a folder or a bucket.
+	Mark *Mark
 }
 
 // Check returns an error if the target cannot work.
@@ -55,6 +60,25 @@ func (t Target) isFolder() bool {
 	return !isURL(t.Name) && (strings.HasSuffix(t.Name, "/") || err == nil && info.IsDir())
 }
 
+func (t Target) hasDirectory() bool { return IsBucket(t.Name) || t.Name != Pipe && t.isFolder() }
+
+// List returns the files in a folder or a bucket, and nil for other targets. A backup is worth taking even if listing is
+// not allowed. The listing is empty then, and Store reports the cause if it has to remove backups.
+func (t Target) List(ctx context.Context) (*Listing, error) {
+	if !t.hasDirectory() {
+		return nil, nil
+	}
+	if !IsBucket(t.Name) {
+		return newListing(ctx, folder(t.Name), t.Progress), nil
+	}
+
+	b, err := openBucket(t.Name, t.Network)
+	if err != nil {
+		return nil, err
+	}
+	return newListing(ctx, b, t.Progress), nil
+}
+
 // Store calls write with a writer to the target. It returns the backup's location, without any secrets of a URL. After
 // an error other than ErrNotPruned, no file has changed.
 func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer) error) (string, error) {
@@ -62,12 +86,10 @@ func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer
 	switch info, err := os.Stat(t.Name); {
 	case t.Name == Pipe:
 		return "standard output", write(t.Stdout)
-	case IsBucket(t.Name):
-		return t.storeInBucket(ctx, h, write)
+	case t.hasDirectory():
+		return t.storeInDirectory(ctx, h, write)
 	case isURL(t.Name):
 		return t.put(ctx, fileName(h), write)
-	case t.isFolder():
-		return t.storeInFolder(h, write)
 	case err == nil && !info.Mode().IsRegular(): // a named pipe or a device
 		f, err := os.OpenFile(t.Name, os.O_WRONLY, 0)
 		if err != nil {
@@ -80,13 +102,44 @@ func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer
 
 	// Follow a symbolic link, because the rename in storeFile would replace the link itself.
 	if linked, err := filepath.EvalSymlinks(t.Name); err == nil {
-		return t.Name, t.storeFile(linked, write)
+		return t.Name, storeFile(linked, write, t.Progress)
 	}
-	return t.Name, t.storeFile(t.Name, write)
+	return t.Name, storeFile(t.Name, write, t.Progress)
+}
+
+func (t Target) storeInDirectory(ctx context.Context, h backup.Header, write func(io.Writer) error) (_ string, err error) {
+	l := t.Listing
+	if l == nil {
+		if l, err = t.List(ctx); err != nil {
+			return "", err
+		}
+	}
+
+	// The mark comes first, so that a job that is killed leaves no backup without one.
+	name := fileName(h)
+	var markErr error
+	if t.Mark != nil {
+		markErr = l.dir.storeText(ctx, t.Mark.fileName(name), "")
+	}
+
+	if err := l.dir.storeBackup(ctx, name, write, t.Progress); err != nil {
+		if t.Mark != nil && markErr == nil {
+			_ = l.dir.remove(ctx, t.Mark.fileName(name)) // otherwise a later backup removes it
+		}
+		return "", err
+	}
+	if markErr != nil {
+		t.warn([]string{fmt.Sprintf("the backup has no mark, so a clone of this cluster may not notice it: %v", markErr)})
+	}
+
+	if t.Keep == 0 {
+		return l.Path(name), nil
+	}
+	return l.Path(name), notRemoved(l.Path(name), t.prune(ctx, l, h))
 }
 
 // storeFile gives the file its name only after it was synced and read again.
-func (t Target) storeFile(path string, write func(io.Writer) error) error {
+func storeFile(path string, write func(io.Writer) error, progress func()) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -103,7 +156,7 @@ func (t Target) storeFile(path string, write func(io.Writer) error) error {
 	}
 	if err == nil {
 		// Read the whole file back. The length 1<<62 stands for "up to the end".
-		_, err = io.Copy(readHash, progressReader{io.NewSectionReader(f, 0, 1<<62), t.Progress})
+		_, err = io.Copy(readHash, progressReader{io.NewSectionReader(f, 0, 1<<62), progress})
 	}
 	err = errors.Join(err, f.Close())
 	if err == nil && !bytes.Equal(writtenHash.Sum(nil), readHash.Sum(nil)) {

@@ -96,11 +96,22 @@ func urlOptions(network *outbound.Network) outbound.Options {
 	}
 }
 
+// withStallTimeout returns a context that ends when progress has not been called for downloadStall.
+func withStallTimeout(parent context.Context) (_ context.Context, progress, cancel func()) {
+	ctx, cancelWithCause := context.WithCancelCause(parent)
+	stall := time.AfterFunc(downloadStall, func() { cancelWithCause(errStalled) })
+
+	progress = func() { stall.Reset(downloadStall) }
+	cancel = func() {
+		stall.Stop()
+		cancelWithCause(nil)
+	}
+	return ctx, progress, cancel
+}
+
 func download(ctx context.Context, address string, network *outbound.Network, read func(io.Reader) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stall := time.AfterFunc(downloadStall, func() { cancel(errStalled) })
-	defer stall.Stop()
+	ctx, progress, cancel := withStallTimeout(ctx)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return err
@@ -109,7 +120,7 @@ func download(ctx context.Context, address string, network *outbound.Network, re
 	options := urlOptions(network)
 	options.FollowRedirects = true
 	return request(outbound.NewClient(options), req, func(body io.Reader) error {
-		return read(progressReader{body, func() { stall.Reset(downloadStall) }})
+		return read(progressReader{body, progress})
 	})
 }
 

@@ -120,6 +120,16 @@ func (l *Log) List(after uint64, limit int) []*rpc.AuditRecord {
 	return append([]*rpc.AuditRecord(nil), out...)
 }
 
+// Newest returns the last limit records of an owner, the oldest first.
+func (l *Log) Newest(owner Owner, limit int) []*rpc.AuditRecord {
+	p := l.pools[owner.Pool]
+	if p == nil {
+		return nil
+	}
+	ofSource := p.sources[owner.Source]
+	return slices.Clone(ofSource[max(0, len(ofSource)-limit):])
+}
+
 // LargestPool returns the number of records in the largest pool.
 func (l *Log) LargestPool() (n int) {
 	for _, p := range l.pools {

@@ -208,3 +208,21 @@ func TestForkedVolumeSuggestsTheBackupFlag(t *testing.T) {
 	_, err = w.restore(Restore{DryRun: true, Sources: Sources{Backups: []string{older}}}, -1)
 	w.check(err)
 }
+
+func TestCloneOnTheVolumeIsNotChosenSilently(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.schedule(newer, w.backupOfCluster("AAAAAAAA"))
+
+	// The mark of the older file names an audit record that the newer one does not have.
+	w.schedule(older, w.backupOfCluster("AAAAAAAA"))
+	w.schedule("."+strings.TrimSuffix(older, ".backup")+".1-0000000000000000-RUN-60.mark", nil)
+
+	_, err := w.restore(Restore{DryRun: true}, -1)
+	if want := older + " has data that the newest backups"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got %v, want an error with %q", err, want)
+	}
+
+	_, err = w.restore(Restore{DryRun: true, Sources: Sources{Backups: []string{newer}}}, -1)
+	w.check(err)
+}

@@ -135,7 +135,7 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 func (r *Restore) pack(ctx context.Context, to io.Writer) error {
 	w := tar.NewWriter(to)
 	for _, f := range r.chosenBackups {
-		err := w.WriteHeader(tarHeader(f.Name, f.Bytes, len(r.Sources.Backups) == 0))
+		err := w.WriteHeader(tarHeader(f.Name, f.Bytes, len(r.Sources.Backups) == 0, f.Listing))
 		if err == nil {
 			err = r.backups.run(ctx, nil, w, "fleet", "volume", "read", path.Join(volumeDir, f.Name))
 		}
@@ -163,10 +163,14 @@ func (r *Restore) pack(ctx context.Context, to io.Writer) error {
 
 // tarHeader describes a backup. name must be what the user would type, because core restore may suggest it.
 // listed is true if the backup was found by listing a location, and false if the user named it.
-func tarHeader(name string, size int64, listed bool) *tar.Header {
+// listing is the summary of that location, from which core restore learns of a clone's backups.
+func tarHeader(name string, size int64, listed bool, listing string) *tar.Header {
 	header := &tar.Header{Name: name, Size: size}
-	if !listed {
+	switch {
+	case !listed:
 		header.PAXRecords = map[string]string{location.NamedRecord: "true"}
+	case listing != "":
+		header.PAXRecords = map[string]string{location.ListingRecord: listing}
 	}
 	return header
 }
@@ -201,7 +205,7 @@ func packFile(w *tar.Writer, file location.File) error {
 	if err != nil {
 		return err
 	}
-	if err := w.WriteHeader(tarHeader(file.Name, info.Size(), file.Listed)); err != nil {
+	if err := w.WriteHeader(tarHeader(file.Name, info.Size(), file.Listed, file.Listing.Summary())); err != nil {
 		return err
 	}
 	_, err = io.Copy(w, f)

@@ -37,6 +37,9 @@ type File struct {
 	Name   string `json:"name"`
 	Bytes  int64  `json:"bytes"`
 	Newest bool   `json:"newest,omitempty"` // of its kind and cluster
+
+	// Listing is the location.Listing.Summary of the volume. Only the newest backups have it.
+	Listing string `json:"listing,omitempty"`
 }
 
 // Files are sorted by name.
@@ -60,8 +63,12 @@ func listBackups(ctx context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	files := Files{}
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && filepath.Ext(e.Name()) == ".backup" { // an old one may just have been removed
-			isNewest := slices.ContainsFunc(newest, func(f location.File) bool { return filepath.Base(f.Name) == e.Name() })
-			files = append(files, File{e.Name(), info.Size(), isNewest})
+			file := File{Name: e.Name(), Bytes: info.Size()}
+			if i := slices.IndexFunc(newest, func(f location.File) bool { return filepath.Base(f.Name) == e.Name() }); i >= 0 {
+				file.Newest = true
+				file.Listing = newest[i].Listing.Summary()
+			}
+			files = append(files, file)
 		}
 	}
 	return call.Print(files, files.Print)

@@ -145,11 +145,11 @@ func TestFullDiskStopsBackupAndRestore(t *testing.T) {
 	leave(0)
 	o.Refused(t, []string{"the disk is full"}, "core", "backup", "--out", disk, "--keep", "1")
 	for room := int64(0); ; room = 2*room + 4096 {
-		if left, _ := os.ReadDir(disk); len(left) != 1 {
-			t.Fatalf("the disk has %v, want only the first backup", left)
+		if left, _ := os.ReadDir(disk); len(left) != 2 {
+			t.Fatalf("the disk has %v, want only the first backup and its mark", left)
 		}
 		leave(room)
-		out, err := o.TryLocal(t, "core", "restore", "--from", disk, "--data", filepath.Join(disk, "data"), "--yes")
+		out, err := o.TryLocal(t, "core", "restore", "--from", disk, "--data", filepath.Join(disk, "data"), "--advertise", "127.0.0.1:1", "--yes")
 		if err == nil {
 			break
 		} else if !strings.Contains(out, "the disk is full") {

@@ -15,7 +15,9 @@ import (
 var onlyKubernetes = []problem.Kind{"controller-absent", "rollout-rejected", "rollout-stuck"}
 
 // onlyStatus are the kinds that no metric shows.
-var onlyStatus = []problem.Kind{problem.AddressUnreachable, problem.BackupsStopped, problem.EdgesDiffer, problem.PolicyNotEnforced, problem.ProxyNotTrusted}
+var onlyStatus = []problem.Kind{
+	problem.AddressUnreachable, problem.BackupsForked, problem.BackupsStopped, problem.EdgesDiffer, problem.PolicyNotEnforced, problem.ProxyNotTrusted,
+}
 
 func TestEveryAlertHasAKindOfProblem(t *testing.T) {
 	read := func(path string) string {

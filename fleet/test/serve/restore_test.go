@@ -99,11 +99,12 @@ func TestBackupsOfAReplacedClusterAreReported(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	backups := t.TempDir()
+	a := newHost(t, "a", "--backup-to", backups, "--backup-keep", "1", "--backup-every", "1s").start()
+
 	if err := os.WriteFile(filepath.Join(backups, "barrage-all-20010101T000000Z-REPLACED.backup"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	a := newHost(t, "a", "--backup-to", backups, "--backup-keep", "1", "--backup-every", "1s").start()
 	a.await("delete barrage-*-REPLACED.backup", a.log)
 }
 
@@ -192,9 +193,9 @@ func TestBackupCountsIfPruningFails(t *testing.T) {
 	a.Kill()
 
 	// Not even root can remove a folder that has content.
-	files, err := os.ReadDir(backups)
+	files, err := filepath.Glob(filepath.Join(backups, "*.backup"))
 	succeed(t, err)
-	older := regexp.MustCompile(`\d{8}T`).ReplaceAllString(files[0].Name(), "20200101T")
+	older := regexp.MustCompile(`\d{8}T`).ReplaceAllString(filepath.Base(files[0]), "20200101T")
 	succeed(t, os.MkdirAll(filepath.Join(backups, older, "content"), 0o700))
 
 	a.start("--backup-to", backups, "--backup-keep", "1", "--backup-every", "1s").await("could not be removed", a.log)

@@ -16,6 +16,7 @@ const (
 	AddressUnreachable       Kind = "address-unreachable"
 	AdmissionNotAnswering    Kind = "admission-not-answering"
 	BackupTooOld             Kind = "backup-too-old"
+	BackupsForked            Kind = "backups-forked"
 	BackupsStopped           Kind = "backups-stopped"
 	CertificateExpires       Kind = "certificate-expires"
 	ChatIsLate               Kind = "chat-is-late"

@@ -154,7 +154,7 @@ func (l *list) addNodes(st *rpc.ClusterStatusResponse) {
 		}
 
 		for _, p := range n.GetKnownProblems().GetOwn() {
-			if slices.Contains([]Kind{BackupTooOld, PlacementBlocked, ShardNearlyFull}, Kind(p.GetKind())) { // not the fault of this node
+			if slices.Contains([]Kind{BackupTooOld, BackupsForked, PlacementBlocked, ShardNearlyFull}, Kind(p.GetKind())) { // not the fault of this node
 				l.add("", "", p)
 			} else {
 				l.add(region, source, p)
