@@ -53,12 +53,20 @@ func TestBackupGuide(t *testing.T) {
 	useDataOf := func(node string) { r.replace("DATA", fmt.Sprintf("%q", filepath.Join(c.Dir, node))) }
 	backUpToBucket := r.take("Back up to a bucket")
 
+	r.follow("Take a backup")
 	wantText(t, r.follow("Take a backup"), "3 rooms", "1 sanction")
+	wantText(t, r.follow("Take a backup"), "barrage-settings-", "1 sanction")
+
+	r.follow("Encrypt")
+	r.follow("Encrypt")
 	wantText(t, r.follow("Encrypt"), "backup of everything")
+
 	wantText(t, r.run(backUpToBucket), "backup of everything", "backup of the settings")
-	if keys := s3.Keys(t, ""); len(keys) != 2 {
+	if keys := s3.Keys(t, "chat/barrage-"); len(keys) != 2 {
 		t.Errorf("the bucket has %q, want one backup of each content", keys)
 	}
+
+	wantText(t, r.follow("Rehearse a restore"), "backup of everything")
 	wantText(t, r.follow("Rehearse a restore"), "3 rooms", "the same as in the sources")
 
 	setAside := r.take("Restore")
