@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"time"
 
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/fleet/stack"
@@ -16,6 +16,9 @@ import (
 // An empty directory does not say whether its machine is new or has lost its data. A lost member that created a cluster would
 // serve viewers without the site's bans and history. So a cluster is created only if a person has asked for it, and if the
 // backups do not show that the site already has one.
+
+// listTimeout is how long a first start waits for the list of backups.
+const listTimeout = 30 * time.Second
 
 // errNoBootstrap returns the refusal of a start that would create a cluster, although bootstrap is off.
 func errNoBootstrap(dir string) error {
@@ -36,14 +39,13 @@ func (s *server) checkNoBackups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	scratch, err := os.MkdirTemp(s.m.dir, "backups")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(scratch)
 
-	found, _ := location.Find(ctx, backups.target(), nil, scratch, network)
-	if len(found) == 0 {
+	// A location that cannot be listed counts as empty. A problem with backups must not stop the chat, and a bucket's
+	// credentials may allow only writing.
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	listing, _ := location.Target{Name: backups.target(), Network: network, Progress: func() {}}.List(ctx)
+	if listing.Summary() == "" {
 		return nil
 	}
 	return ops.Usagef(`%s has no data, but %s has the backups of a cluster, so no second cluster was created. Do one of these:

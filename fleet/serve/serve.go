@@ -100,7 +100,8 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, stdout io
 	if err := s.checkPorts(ctx); err != nil {
 		return err
 	}
-	if err := s.checkNoBackups(ctx); err != nil {
+	// A check that was interrupted proves nothing, so the start must not go on to create keys.
+	if err := s.checkNoBackups(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
 

@@ -1,6 +1,9 @@
 package serve
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
@@ -83,6 +86,22 @@ func TestFirstStartRefusesBesideBackups(t *testing.T) {
 	a.refuses(2, "--restore "+backups)
 	a.start("--restore", backups).prints("kept", "room", "history", "lobby")
 	a.await("all keys are new", a.log)
+}
+
+func TestFirstStartRefusesBesideBackupsInABucket(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `<ListBucketResult><Contents><Key>chat/barrage-all-20260501T020000Z-3JY5GODH.backup</Key></Contents></ListBucketResult>`)
+	}))
+	defer bucket.Close()
+
+	a := newHost(t, "a", "--backup-to", "s3://bucket/chat")
+	a.Env = append(a.Env, "AWS_ENDPOINT_URL_S3="+bucket.URL, "AWS_REGION=eu", "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret",
+		"AWS_EC2_METADATA_DISABLED=true")
+
+	a.refuses(2, "has the backups of a cluster")
+	a.wantEmptyDirectory()
 }
 
 // A unit of 0.5.0 creates a cluster, with a CA of its own, at the address of a member that has lost its data.
