@@ -40,12 +40,15 @@ func (s *server) checkNoBackups(ctx context.Context) error {
 		return err
 	}
 
-	// A location that cannot be listed counts as empty. A problem with backups must not stop the chat, and a bucket's
-	// credentials may allow only writing.
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	listing, _ := location.Target{Name: backups.target(), Network: network, Progress: func() {}}.List(ctx)
+	listing, err := location.Target{Name: backups.target(), Network: network, Progress: func() {}}.List(ctx)
 	if listing.Summary() == "" {
+		// A problem with backups must not stop the chat, and a bucket's credentials may allow only writing.
+		if err := cmp.Or(err, listing.Err()); err != nil {
+			s.log.Warn("creating a new cluster without knowing whether backup.to has the backups of another one; "+
+				"if this site already has a cluster, stop this machine, move its data away, and use --join or --restore", "error", err)
+		}
 		return nil
 	}
 	return ops.Usagef(`%s has no data, but %s has the backups of a cluster, so no second cluster was created. Do one of these:

@@ -45,6 +45,14 @@ func newListing(ctx context.Context, dir directory, progress func()) *Listing {
 	return l
 }
 
+// Err returns why the listing is empty or incomplete, or nil. l may be nil.
+func (l *Listing) Err() error {
+	if l == nil {
+		return nil
+	}
+	return l.err
+}
+
 // An Entry is a backup in a listing.
 type Entry struct {
 	Name    string

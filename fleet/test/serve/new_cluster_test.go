@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -118,4 +119,15 @@ func TestBothClustersReportTheOther(t *testing.T) {
 	a.prints("the member's address "+c.core+" leads to a core node of another cluster", "status")
 	c.prints("takes this node for one of its members", "status")
 	c.prints("two-clusters.md", "status")
+}
+
+func TestFirstStartWarnsIfItCannotListTheBackups(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	notAFolder := filepath.Join(t.TempDir(), "file")
+	succeed(t, os.WriteFile(notAFolder, nil, 0o600))
+
+	a := newHost(t, "a", "--backup-to", notAFolder+"/").start()
+
+	a.await("without knowing whether backup.to has the backups", a.log)
 }
