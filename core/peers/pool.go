@@ -33,39 +33,61 @@ type Pool struct {
 	log    *slog.Logger
 
 	mu    sync.Mutex // guards the field below
-	conns map[string]*grpc.ClientConn
+	conns map[string]pooledConn
+}
+
+// A pooledConn leads to the node that had its address when it was made, even if that node has moved: see package addressbook.
+type pooledConn struct {
+	*grpc.ClientConn
+	owner string // see ownerOf
+}
+
+// ownerOf returns the name of the member that is recorded at an address, or "".
+func ownerOf(state *rpc.ControlState, address string) string {
+	for _, n := range state.GetNodes() {
+		if !n.GetRemoved() && n.GetAddress() == address {
+			return shards.BaseName(n.GetId())
+		}
+	}
+	return ""
 }
 
 // NewPool returns a pool without connections.
 func NewPool(set *shards.Set, creds *pki.Credentials, dial dialer.Dial, log *slog.Logger, opts ...grpc.DialOption) *Pool {
-	return &Pool{shards: set, creds: creds, dial: dial, opts: opts, log: log, conns: map[string]*grpc.ClientConn{}}
+	return &Pool{shards: set, creds: creds, dial: dial, opts: opts, log: log, conns: map[string]pooledConn{}}
 }
 
 // Conn returns the connection to the node at an address. The pool closes it.
 func (p *Pool) Conn(address string) (*grpc.ClientConn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.conns[address]; c != nil {
-		return c, nil
+	if c, exists := p.conns[address]; exists {
+		return c.ClientConn, nil
 	}
 
 	c, err := Dial(address, p.creds, p.dial, p.opts...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to node at %s: %w", address, err)
 	}
-	p.conns[address] = c
+	p.conns[address] = pooledConn{ClientConn: c, owner: ownerOf(p.shards.State(), address)}
 	return c, nil
 }
 
-// Prune closes the connections to nodes that are not in the control state.
+// Prune closes the connections to nodes that are not in the control state, and those whose address has changed hands.
 func (p *Pool) Prune(state *rpc.ControlState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for address, c := range p.conns {
-		if !slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return !n.GetRemoved() && n.GetAddress() == address }) {
+		owner := ownerOf(state, address)
+		if owner == "" || c.owner != "" && c.owner != owner {
 			_ = c.Close()
 			delete(p.conns, address)
+			continue
 		}
+
+		// A connection to a seed is older than the record of its node.
+		c.owner = owner
+		p.conns[address] = c
 	}
 }
 

@@ -26,7 +26,7 @@ func (s *Shard) member(term uint64, p Peer) election.Member {
 		Address:     p.Address,
 		Voter:       p.Voter,
 		Standing:    s.node.prober.standing(p.ID),
-		Connected:   s.trans.Responds(p.Address),
+		Connected:   s.trans.Responds(p.ID),
 		Unreachable: follower.Unreachable,
 		Unfit:       follower.Unfit,
 		Match:       follower.Match,

@@ -102,7 +102,7 @@ func (s *Shard) updateMetrics() {
 	}
 	if s.elected.Load() {
 		for _, p := range s.Peers() {
-			if p.ID != s.node.cfg.Node && !s.trans.Responds(p.Address) {
+			if p.ID != s.node.cfg.Node && !s.trans.Responds(p.ID) {
 				unreachable++
 			}
 		}

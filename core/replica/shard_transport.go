@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -108,12 +106,6 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 // InstallSnapshot sends a snapshot. It records the snapshot's index meanwhile, so that the log keeps the entries that the
 // follower needs next: see retention.go.
 func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	// Raft makes a last attempt to reach a node that it has removed. If a successor has that address by now, it
-	// would get a snapshot with members among which it is missing.
-	if slices.ContainsFunc(t.shard.Peers(), func(p Peer) bool { return p.Address == string(target) && p.ID != string(id) }) {
-		return fmt.Errorf("%s was replaced by another node at %s", id, target)
-	}
-
 	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) { f.PendingSnapshot = args.LastLogIndex })
 	// To send the next entries, Raft needs the term of the snapshot's last entry, even if the log no longer has that entry.
 	if first, err := t.shard.logs.FirstIndex(); err == nil && (first == 0 || args.LastLogIndex < first) {

@@ -271,7 +271,7 @@ func TestReplicaPassesSplitBySnapshot(t *testing.T) {
 	c.setPartitioned(late.cfg.Node, true)
 	for i := range 2*logCache + 1 {
 		if i == logCache { // later than the request that waits for the follower, and before the entries in the cache
-			eventually(t, "the leader to miss the follower", func() bool { return !c.leaderOf(1).trans.Responds(late.cfg.Address) })
+			eventually(t, "the leader to miss the follower", func() bool { return !c.leaderOf(1).trans.Responds(late.cfg.Node) })
 			c.split()
 		}
 		c.publish(1, fmt.Sprint(i), fmt.Sprint("stay", 10+i%50))

@@ -98,7 +98,7 @@ func (s *Shard) wipeLog(ctx context.Context, index uint64) error {
 // followerNeeds reports whether this node leads, and a follower that responds still lacks an entry.
 func (s *Shard) followerNeeds(index uint64) bool {
 	return s.IsLeader() && slices.ContainsFunc(s.Peers(), func(p Peer) bool {
-		return p.ID != s.node.cfg.Node && s.trans.Responds(p.Address) && s.followers.Get(s.raft.CurrentTerm(), p.ID).Match < index
+		return p.ID != s.node.cfg.Node && s.trans.Responds(p.ID) && s.followers.Get(s.raft.CurrentTerm(), p.ID).Match < index
 	})
 }
 

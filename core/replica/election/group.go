@@ -23,7 +23,7 @@ type Member struct {
 	Voter    bool
 	Standing Standing
 
-	Connected   bool      // its address has responded recently, to any request
+	Connected   bool      // it has responded recently, to any request
 	Unreachable bool      // the latest heartbeat got no response
 	Unfit       bool      // it asks not to be made the leader
 	Match       uint64    // its log is the same as the leader's up to this index

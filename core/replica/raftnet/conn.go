@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,7 +34,7 @@ type streamLayer struct {
 	mu           sync.Mutex // guards the fields below
 	conns        map[*raftConn]struct{}
 	inboundCount int            // accepted connections in conns
-	dialing      map[string]int // current attempts to connect, by address
+	dialing      map[string]int // current attempts to connect, by ID
 	closed       bool
 }
 
@@ -57,7 +58,7 @@ type raftConn struct {
 	r            *bufio.Reader
 	layer        *streamLayer
 	inbound      bool         // whether the connection was accepted
-	to           string       // the address that was dialled
+	to           string       // the ID of the member that was dialled
 	lastResponse atomic.Int64 // steady.Nano of the last response; only for dialled connections
 
 	// Owned by the goroutine of Raft's transport that reads and writes.
@@ -148,33 +149,48 @@ func (l *streamLayer) track(c *raftConn) error {
 	return nil
 }
 
-// Dial opens a connection to a peer's replica of this shard.
-func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	id, err := l.memberAt(address)
-	if err != nil {
-		return nil, err
+// ServerAddr implements raft.ServerAddressProvider. It returns the key under which Raft's transport pools the connections to a
+// member, such as "core-a 10.0.0.1:7000". The address alone would not do: a member that has moved may still be connected under its
+// old one, and would confirm entries for the node that has it now. For a node that is not a member, the address is empty.
+func (l *streamLayer) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	key := raft.ServerAddress(id) + " "
+	if members := l.members.Load(); members != nil {
+		for _, member := range (*members)() {
+			if member.ID == id {
+				return key + member.Address, nil
+			}
+		}
+	}
+	return key, nil
+}
+
+// Dial opens a connection to a peer's replica of this shard. key is from ServerAddr.
+func (l *streamLayer) Dial(key raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	id, address, _ := strings.Cut(string(key), " ")
+	if address == "" {
+		return nil, fmt.Errorf("%s is no member of shard %d", id, l.shard)
 	}
 
 	// While this node dials, the peer does not count as responding.
 	l.mu.Lock()
-	l.dialing[string(address)]++
+	l.dialing[id]++
 	l.mu.Unlock()
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.dialing[string(address)]--
-		if l.dialing[string(address)] == 0 {
-			delete(l.dialing, string(address))
+		l.dialing[id]--
+		if l.dialing[id] == 0 {
+			delete(l.dialing, id)
 		}
 	}()
 
 	ctx, cancel := context.WithTimeout(l.network.ctx, timeout)
 	defer cancel()
-	conn, err := l.network.cfg.Dial(ctx, string(address))
+	conn, err := l.network.cfg.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	c := &raftConn{Conn: conn, layer: l, to: string(address)}
+	c := &raftConn{Conn: conn, layer: l, to: id}
 	if err := l.track(c); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
@@ -192,30 +208,17 @@ func encodeHeader(shard uint64, node string) []byte {
 	return append(binary.AppendUvarint(binary.AppendUvarint(nil, shard), uint64(len(node))), node...)
 }
 
-// memberAt returns the ID of the member with an address.
-func (l *streamLayer) memberAt(address raft.ServerAddress) (string, error) {
-	if members := l.members.Load(); members != nil {
-		for _, v := range (*members)() {
-			if v.Address == address {
-				return string(v.ID), nil
-			}
-		}
-	}
-	return "", fmt.Errorf("no member of shard %d is at %s", l.shard, address)
-}
-
-// responds reports whether the member at an address has responded within the last heartbeat, and this node is not
-// trying to connect to it.
-func (l *streamLayer) responds(address string) bool {
+// responds reports whether a member has responded within the last heartbeat, and this node is not trying to connect to it.
+func (l *streamLayer) responds(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.dialing[address] > 0 {
+	if l.dialing[id] > 0 {
 		return false
 	}
 
 	since := steady.Nano(time.Now().Add(-l.network.cfg.Heartbeat))
 	for c := range l.conns {
-		if c.to == address && c.lastResponse.Load() > since {
+		if c.to == id && c.lastResponse.Load() > since {
 			return true
 		}
 	}

@@ -13,6 +13,7 @@ import (
 //   - A follower's response waits until the leader has written the same entries (see package raftlog).
 //   - A leadership transfer does not wait for a voter that does not respond.
 //   - The requests of an election are not lost on old connections (election.go).
+//   - Connections are pooled by member, not by address (conn.go).
 //   - A pipeline ends when a follower refuses a request.
 //
 // At the first refusal, which happens at every change of leaders, Raft stops reading the responses of a pipeline but
@@ -46,6 +47,7 @@ func (n *Network) NewTransport(opts Options) *Transport {
 	layer := newStreamLayer(n, opts.Shard)
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                  layer,
+		ServerAddressProvider:   layer,
 		MaxPool:                 idleConns,
 		MaxRPCsInFlight:         n.cfg.MaxInFlight,
 		Timeout:                 RPCTimeout,
@@ -64,8 +66,13 @@ func (n *Network) NewTransport(opts Options) *Transport {
 // SetMembers sets the source of the shard's current members. It must not block.
 func (t *Transport) SetMembers(members func() []raft.Server) { t.layer.members.Store(&members) }
 
-// Responds reports whether the member at an address is connected, and has responded within Config.Heartbeat.
-func (t *Transport) Responds(address string) bool { return t.layer.responds(address) }
+// EncodePeer returns the plain address. The embedded transport would return the key of its pool.
+func (t *Transport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
+	return []byte(address)
+}
+
+// Responds reports whether a member is connected, and has responded within Config.Heartbeat.
+func (t *Transport) Responds(id string) bool { return t.layer.responds(id) }
 
 // AwaitHeartbeat returns when the next heartbeat to a follower is due.
 func (t *Transport) AwaitHeartbeat(id raft.ServerID) { t.beats.wait(id) }

@@ -1,12 +1,15 @@
 package raftnet
 
 import (
+	"context"
 	"errors"
+	"io"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -35,6 +38,49 @@ func TestDelayedResponseNeedsConfirmation(t *testing.T) {
 		call.Respond(&raft.AppendEntriesResponse{Term: term, Success: term == 1}, nil)
 		if err := <-ended; !errors.Is(err, want) {
 			t.Errorf("the follower has term %d: got %v, want %v", term, err, want)
+		}
+	}
+}
+
+// The node "a" has moved, but is still connected under its old address, which "b" has now.
+func TestConnectionIsNotReusedForAnotherMember(t *testing.T) {
+	t.Parallel()
+	intended := make(chan string, 2)
+	dial := func(context.Context, string) (net.Conn, error) {
+		conn, peer := net.Pipe()
+		go func() {
+			defer peer.Close()
+			header := make([]byte, len(encodeHeader(0, "a")))
+			_, _ = io.ReadFull(peer, header)
+			intended <- string(header[2:])
+
+			// Each request arrives in one write. 0xc0 is MessagePack for nil: no error, and an empty response.
+			for request := make([]byte, 4096); ; {
+				if _, err := peer.Read(request); err != nil {
+					return
+				}
+				_, _ = peer.Write([]byte{0xc0, 0xc0})
+			}
+		}()
+		return conn, nil
+	}
+	leader := New(t.Context(), Config{Dial: dial}).NewTransport(Options{Logger: hclog.NewNullLogger(), Followers: &Followers{}})
+	defer leader.Close()
+
+	const address = "10.0.0.1:7000"
+	for _, id := range []raft.ServerID{"a", "b"} {
+		leader.SetMembers(func() []raft.Server { return []raft.Server{{ID: id, Address: address}} })
+		if err := leader.AppendEntries(id, address, &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}); err != nil {
+			t.Fatal(err)
+		}
+
+		select {
+		case got := <-intended:
+			if got != string(id) {
+				t.Errorf("the connection for %s asks for %s", id, got)
+			}
+		default:
+			t.Errorf("the request for %s has used another member's connection", id)
 		}
 	}
 }
