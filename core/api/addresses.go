@@ -13,6 +13,15 @@ import (
 // Addresses returns what this node knows about the addresses of the others.
 func (s *Server) Addresses() *addressbook.Book { return s.port.Addresses() }
 
+// recordedAddress implements replica.Config.AddressOf. Control records a new address before any shard does. Control itself
+// keeps to its log, because its state may be behind that until it has a leader.
+func (s *Server) recordedAddress(shard uint32, node string) string {
+	if shard == shards.ControlID {
+		return ""
+	}
+	return shards.NodeOf(s.shards.State(), node).GetAddress()
+}
+
 // peerStarted implements addressbook.Config.Started.
 func (s *Server) peerStarted(ctx context.Context, peer addressbook.Peer) (unixMS int64, ok bool) {
 	conn, err := s.peers.Conn(peer.Address)

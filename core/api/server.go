@@ -294,6 +294,7 @@ func (s *Server) Replicas(cfg replica.Config) replica.Config {
 	cfg.Machine = shards.NewMachine
 	cfg.Codec = shards.NewCodec
 	cfg.LeaderPriority = s.shards.LeaderPriority
+	cfg.AddressOf = s.recordedAddress
 	cfg.Applied = s.applied
 	cfg.Restored = s.restored
 	cfg.Opened = s.opened

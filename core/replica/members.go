@@ -36,6 +36,20 @@ func (s *Shard) Peers() []Peer {
 	return peers
 }
 
+// membersToDial returns the shard's members with the addresses of Config.AddressOf.
+func (s *Shard) membersToDial() []raft.Server {
+	members := s.raft.GetConfiguration().Configuration().Servers
+	if s.node.cfg.AddressOf == nil {
+		return members
+	}
+
+	members = slices.Clone(members)
+	for i, m := range members {
+		members[i].Address = cmp.Or(raft.ServerAddress(s.node.cfg.AddressOf(s.id, string(m.ID))), m.Address)
+	}
+	return members
+}
+
 func (s *Shard) hasPeers() bool {
 	f := s.raft.GetConfiguration()
 	return f.Error() == nil && len(f.Configuration().Servers) > 1

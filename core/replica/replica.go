@@ -117,6 +117,9 @@ type Config struct {
 	// with a higher priority than the leader's; nil: it is never transferred. A node with 0 or less should not lead at
 	// all. It must not block.
 	LeaderPriority func(shard uint32, node string) int
+	// AddressOf returns where a shard should dial a member, or "" for the address in the shard's own log; nil: always that.
+	// Only a leader can change that log, and a shard whose voters have all moved could not elect one. It must not block.
+	AddressOf func(shard uint32, node string) string
 
 	Clock Clock
 

@@ -171,7 +171,7 @@ func (s *Shard) startRaft() (err error) {
 		return err
 	}
 
-	s.trans.SetMembers(func() []raft.Server { return s.raft.GetConfiguration().Configuration().Servers })
+	s.trans.SetMembers(s.membersToDial)
 	s.halt = sync.OnceValue(func() raft.Future {
 		close(s.halted)
 		return s.raft.Shutdown()

@@ -67,6 +67,7 @@ type entry struct {
 	Broken   bool   `json:"broken,omitempty"`   // it was found broken, and has not worked since
 
 	route       string    // where the last check found the node: at the advertised address, its override, or a remembered one
+	swapped     string    // the address of another peer, if the last check found the node there
 	started     int64     // when the node's process had started, at the last check
 	workedWith  int64     // the value of started when the advertised address last worked
 	failedSince time.Time // since when only the advertised address fails; zero: it works, or the node is down
@@ -111,6 +112,9 @@ func (b *Book) lookUp(address string) (_ entry, remembered []string) {
 	}
 	if e.Resolved != "" {
 		remembered = append(remembered, e.Resolved)
+	}
+	if e.swapped != "" {
+		remembered = append(remembered, e.swapped)
 	}
 	return e, slices.DeleteFunc(slices.Compact(remembered), func(other string) bool { return other == address })
 }

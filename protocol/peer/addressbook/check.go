@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -28,6 +29,8 @@ const (
 	// startGrace is how long any other address may fail. After a pod has moved, DNS and load balancers need minutes to follow.
 	startGrace = 5 * time.Minute
 )
+
+var errOtherNode = errors.New("wrong node")
 
 // A Fault is an advertised address that does not lead to its node, although the node runs.
 type Fault struct {
@@ -114,13 +117,19 @@ func (b *Book) check(ctx context.Context, dial dialer.Dial, peer Peer) {
 		e.route = target
 	}
 	if !overridden && err != nil {
-		i := slices.IndexFunc(remembered, func(candidate string) bool {
-			_, err := b.probe(ctx, dial, Peer{peer.Address, e.Name}, candidate)
-			return err == nil
-		})
-		if i >= 0 {
-			e.route = remembered[i]
+		e.route = b.find(ctx, dial, Peer{peer.Address, e.Name}, remembered)
+	}
+
+	// If another node has this one's address, the two may have swapped. Without them there may be no quorum to record that.
+	if !overridden && e.route == "" && errors.Is(err, errOtherNode) {
+		var others []string
+		for _, other := range b.cfg.Peers() {
+			if other.Address != peer.Address {
+				others = append(others, other.Address)
+			}
 		}
+		e.swapped = b.find(ctx, dial, Peer{peer.Address, e.Name}, others)
+		e.route = e.swapped
 	}
 
 	started := e.started
@@ -144,6 +153,16 @@ func (b *Book) check(ctx context.Context, dial dialer.Dial, peer Peer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.entries[peer.Address] = e
+}
+
+// find returns the first of some addresses at which a peer accepts connections, or "".
+func (b *Book) find(ctx context.Context, dial dialer.Dial, want Peer, candidates []string) string {
+	for _, candidate := range candidates {
+		if _, err := b.probe(ctx, dial, want, candidate); err == nil {
+			return candidate
+		}
+	}
+	return ""
 }
 
 // noteFailure records that the advertised address of a running node has failed. It reports whether that makes it broken.
@@ -191,7 +210,7 @@ func (b *Book) probe(ctx context.Context, dial dialer.Dial, want Peer, address s
 		return found, err
 	}
 	if want.Name != "" && id.Name != want.Name {
-		return found, fmt.Errorf("%s leads to core node %s, not to %s", address, id.Name, want.Name)
+		return found, fmt.Errorf("%w: %s leads to core node %s, not to %s", errOtherNode, address, id.Name, want.Name)
 	}
 
 	found = Peer{address, id.Name}
