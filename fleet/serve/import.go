@@ -54,7 +54,7 @@ func (x importer) begin(ctx context.Context) error {
 	if len(previous.Peers) > 0 {
 		restored := claim.Restore{Address: x.advertisedCore(), Members: append(slices.Clip(previous.Peers), x.advertisedCore())}
 		if err := restored.Check(ctx, x.cfg.Core.Dial.Dial(nil), x.cfg.Displace); err != nil {
-			return endOnConflict(err)
+			return endOnConflict(err, "start without --restore and --adopt")
 		}
 	}
 
@@ -131,13 +131,13 @@ func (x importer) restoreFrom(ctx context.Context, sources []string) error {
 		fork.Flag = "--restore"
 		return &ops.UsageError{Err: fork}
 	}
-	return endOnConflict(err)
+	return endOnConflict(err, "run barrage serve remove "+x.m.Name+" on one of them, and start this machine with an empty directory and --join")
 }
 
 // endOnConflict makes the refusal of a restore end the process, because a person is waiting for its result.
-func endOnConflict(err error) error {
+func endOnConflict(err error, howToRejoin string) error {
 	if conflict, ok := errors.AsType[*claim.Conflict](err); ok {
-		return ops.Usagef("%s\nto copy the data from the running machines, start without --restore and --adopt", conflict.Reason)
+		return ops.Usagef("%s\nto copy the data from the running machines, %s", conflict.Reason, howToRejoin)
 	}
 	return err
 }

@@ -51,7 +51,7 @@ type machine struct {
 	Import string `json:"import,omitempty"` // Config.importID of the restore or adoption that its data comes from
 
 	dir            string
-	createsCluster bool // this start creates a cluster that continues no earlier one
+	createsCluster bool // this is a first start that joins no cluster
 }
 
 func (m machine) path(name string) string    { return filepath.Join(m.dir, name) }
@@ -125,7 +125,7 @@ func (c Config) newMachine() machine {
 func (c Config) machine() (machine, error) {
 	fresh := c.newMachine()
 	fresh.Stage = cmp.Or(fresh.Stage, stageFounding)
-	fresh.createsCluster = fresh.Stage != stageJoining && len(c.Restore) == 0
+	fresh.createsCluster = fresh.Stage != stageJoining
 
 	m, err := readMachine(c.dir())
 	if errors.Is(err, fs.ErrNotExist) {

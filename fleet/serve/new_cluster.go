@@ -24,14 +24,14 @@ const listTimeout = 30 * time.Second
 func errNoBootstrap(dir string) error {
 	return fmt.Errorf(`%s has no data, and this server creates no cluster by itself, because bootstrap is false. Do one of these:
   if other machines of the cluster run, start once with --join and a token from barrage serve invite
-  if the cluster is lost, start once with --restore and its backups
+  if the cluster is lost, run barrage serve init, and start once with --restore and its backups
   to create a new cluster, run barrage serve init, and start again`, dir)
 }
 
 // checkNoBackups returns an error if a start would create a cluster, although its backup location has the backups of another one.
 func (s *server) checkNoBackups(ctx context.Context) error {
 	backups := s.cfg.Backup
-	if !s.m.createsCluster || backups.To == "" {
+	if !s.m.createsCluster || len(s.cfg.Restore) > 0 || backups.To == "" {
 		return nil
 	}
 

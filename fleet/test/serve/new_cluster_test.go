@@ -59,9 +59,13 @@ func TestServiceCreatesAClusterOnlyAfterInit(t *testing.T) {
 	b.Env = append(b.Env, unitEnvironment(t)...)
 	b.start("--join", a.run("serve", "invite", "--role", "edge"))
 
-	t.Log("the permission is lost with the data")
+	t.Log("the permission is lost with the data, also for a restore that is left in the settings")
+	backup := a.backup()
 	a.wipe()
 	a.refuses(2, "--restore")
+	a.refuses(2, "barrage serve init", "--restore", backup)
+	a.run("serve", "init")
+	a.start("--restore", backup).prints("kept", "room", "history", "lobby")
 }
 
 func TestFirstStartRefusesBesideBackups(t *testing.T) {
