@@ -64,7 +64,7 @@ help: ## print this list
 ##@ More tests (PKG=./core/... and TESTS=TestA,TestB limit one tier)
 .PHONY: test-all test-slow test-long test-race test-upgrade test-dart
 
-test-all: ## what CI runs: lint, each test of the tiers from quick to upgrade once, Dart, and two seeds of test-faults
+test-all: ## what CI runs: lint, each test of the tiers from quick to upgrade once, Dart, and three seeds of test-faults
 	@.ci/steps .test-unraced lint .test-rest test-long test-upgrade test-dart .faults
 
 test-slow: RACE ?= auto
@@ -258,9 +258,10 @@ endif
 	$(ACTIONLINT) .github/workflows/*.yml docs/examples/fleet-plan/plan.yml
 
 # Seed 17 has a damaged node that must not vote, and a partition. Seed 20 has a leader that loses packets.
+# Seed 10001 has a second process with a member's name.
 .faults: .all-tools
 	rm -rf bin/faults-ci && mkdir bin/faults-ci
-	BARRAGE_SEEDS=17,20 BARRAGE_PARALLEL=2 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m
+	BARRAGE_SEEDS=17,20,10001 BARRAGE_PARALLEL=2 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m
 
 # CI compiles for the race detector while other tests wait.
 .race-build: .race-system
