@@ -73,13 +73,13 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 // decide returns the membership of a node without data, a claim.Conflict, or what the node must wait for. A seed that does
 // not respond may have the cluster's data, so a cluster is created only if every seed has said that it is empty.
 func decide(cfg Config, responses members.Responses) (*datadir.Member, error) {
-	var states []*rpc.ControlState
+	var inCluster members.Responses
 	var unknown []string
 	creator := "" // the lowest name of the seeds that would create a cluster
 	for _, response := range responses {
 		switch name := response.Empty.GetNode().GetId(); {
 		case response.State != nil:
-			states = append(states, response.State)
+			inCluster = append(inCluster, response)
 		case response.Err != nil:
 			unknown = append(unknown, response.Err.Error())
 		case response.Empty.GetBootstraps() && (creator == "" || name < creator):
@@ -88,8 +88,8 @@ func decide(cfg Config, responses members.Responses) (*datadir.Member, error) {
 	}
 
 	switch {
-	case len(states) > 0:
-		state, err := currentCluster(states)
+	case len(inCluster) > 0:
+		state, err := currentCluster(inCluster)
 		if err != nil {
 			return nil, err
 		}
@@ -111,15 +111,20 @@ func decide(cfg Config, responses members.Responses) (*datadir.Member, error) {
 	return nil, errors.New("no node in join has data: to create a new cluster, start one of them with --bootstrap")
 }
 
-// currentCluster returns the newest of the seeds' states. Clusters that another one was renewed from do not count.
-func currentCluster(states []*rpc.ControlState) (newest *rpc.ControlState, _ error) {
-	for _, s := range states {
-		replaces := func(other *rpc.ControlState) bool { return slices.Contains(other.GetRenewedFrom(), s.GetCluster()) }
+// currentCluster returns the newest of the seeds' states. A cluster that another one was restored from does not count, unless it
+// has a leader: the other one may be a rehearsal.
+func currentCluster(responses members.Responses) (newest *rpc.ControlState, _ error) {
+	for _, response := range responses {
+		s := response.State
+		replaces := func(other members.SeedResponse) bool {
+			return slices.Contains(other.State.GetRenewedFrom(), s.GetCluster())
+		}
 		switch {
-		case slices.ContainsFunc(states, replaces):
+		case slices.ContainsFunc(responses, replaces) && !responses.HaveLeader(s.GetCluster()):
 			// Another seed's cluster has replaced this one, so skip it.
 		case newest != nil && newest.GetCluster() != s.GetCluster():
-			return nil, fmt.Errorf("the nodes in join belong to two clusters, %s and %s: stop the nodes of the wrong one", newest.GetCluster(), s.GetCluster())
+			return nil, fmt.Errorf("the nodes in join belong to two clusters, %s at %s and %s at %s: stop the nodes of the wrong one, or take them out of join",
+				newest.GetCluster(), responses.Newest(newest.GetCluster()).Address, s.GetCluster(), response.Address)
 		case newest == nil || s.GetVersion() > newest.GetVersion():
 			newest = s
 		}

@@ -230,7 +230,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return levelPinReason(cfg.LevelHold) },
 		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
 		Overrides:    cfg.Dial, AddressFile: filepath.Join(cfg.Data, addressbook.FileName),
-		Monitor: monitor, Displace: cfg.Displace,
+		Monitor: monitor, Displace: cfg.Displace, RestoredOver: c.member.RestoredOver,
 	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,9 @@ import (
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/peer/addressbook"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -224,6 +227,42 @@ func TestReplacedNodeIsToldThatItWasRemoved(t *testing.T) {
 	eventually(t, "the node reports its removal", func() bool { return strings.Contains(fmt.Sprint(original.Ready()), "was removed") })
 }
 
+// A clone of the leader asks the original to record its address, under the original's own ID.
+func TestCloneOfASingleNodeIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+	original := c.nodes[0]
+	clone := c.clone(original)
+
+	c.start(clone)
+
+	expectConflict(t, c.failure(clone), original)
+	c.expectVoters(original)
+}
+
+func TestNodeThatWasRevertedToItsTimeAloneIsKeptApart(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 1)
+	first := c.nodes[0]
+	snapshot := c.clone(first).cfg.Data
+	c.nodes = c.nodes[:1]
+	second, third := c.add(), c.add()
+	c.expectVoters(first, second, third)
+
+	first.kill(t)
+	first.cfg.Data = snapshot
+	c.start(first)
+
+	c.warns(first, "never was a member here")
+	for shard := range uint32(roomShards + 1) {
+		if peers := first.Shard(shard).Peers(); len(peers) != 1 {
+			t.Errorf("shard %d of the reverted node has taken entries of the others: its members are %v", shard, peers)
+		}
+	}
+}
+
 func TestDisplaceOverridesTheRefusal(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
@@ -265,13 +304,36 @@ func TestNodeThatRespondsAtItsOldAddressTooMayAdvertiseANewOne(t *testing.T) {
 func TestNodesThatSwapAddressesRejoin(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	c := startCluster(t, 5)
-	fourth, fifth := c.nodes[3], c.nodes[4]
+	for name, size := range map[string]int{"the others have a quorum": 5, "the others have none": 3} {
+		t.Run(name, func(t *testing.T) {
+			c := startCluster(t, size)
+			second, third := c.nodes[1], c.nodes[2]
 
-	for range 2 { // there and back
-		fourth.cfg.Listen, fifth.cfg.Listen = fifth.cfg.Listen, fourth.cfg.Listen
-		c.restart(fourth, fifth)
-		c.expectVoters(c.nodes...)
+			for range 2 { // there and back
+				second.cfg.Listen, third.cfg.Listen = third.cfg.Listen, second.cfg.Listen
+				c.restart(second, third)
+				c.expectVoters(c.nodes...)
+			}
+		})
+	}
+}
+
+// Control keeps its quorum, but the room shards lose theirs, so no leader can change their addresses.
+func TestVotersOfAPlacementRejoinAtNewAddresses(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startRegions(t, "eu", "eu", "eu", "us", "ap")
+	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Survive: new(rpc.SurviveZone), Home: new("eu")})
+	c.settle()
+	voters := c.nodes[:3]
+
+	for _, n := range voters {
+		n.cfg.Listen = "127.0.0.1:0"
+	}
+	c.restart(voters...)
+
+	for _, n := range voters {
+		await.Success(t, n.Node()+" follows the leader of a room shard", n.Shard(1).Problem)
 	}
 }
 
@@ -332,6 +394,11 @@ func TestRestoreAtAMembersAddressIsRefusedWhileItsClusterRuns(t *testing.T) {
 		t.Errorf("the refused restore has left its directory: %v", err)
 	}
 
+	// The sources need not know the address at which a member runs.
+	_, port, _ := net.SplitHostPort(first.cfg.Listen)
+	_, err := run(t, append(restore, "--advertise", net.JoinHostPort("localhost", port))...)
+	expectConflict(t, err, first)
+
 	// The copy of a rehearsal is refused if it is started with the member's settings.
 	offline(t, append(restore, "--advertise", "127.0.0.1:1")...)
 	lost.cfg.Data = restored
@@ -344,9 +411,41 @@ func TestRestoreAtAMembersAddressIsRefusedWhileItsClusterRuns(t *testing.T) {
 	eventually(t, "the old cluster reports the copy", func() bool {
 		return first.counted(t, refusedTotal, "other_cluster")+second.counted(t, refusedTotal, "other_cluster") > 0
 	})
-	for _, n := range []*node{first, second} {
-		c.ready(n)
-	}
+	c.ready(first)
+	c.restart(second)
+}
+
+func TestRestoredNodeDoesNotTakeAnAddressThatIsNewerThanItsBackup(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 2)
+	first := c.nodes[0]
+	backups := t.TempDir()
+	offline(t, c.backupOf(first, "--out", backups)...)
+	late := c.add()
+	c.expectVoters(c.nodes...)
+	late.kill(t)
+
+	late.cfg.Data = t.TempDir()
+	offline(t, "restore", "--from", backups, "--data", late.cfg.Data, "--node", "n3", "--advertise", late.cfg.Advertise, "--yes")
+
+	expectConflict(t, c.prepare(late)(t.Context()), first)
+}
+
+func TestRestoreIsNotRepeatedOverTheClusterThatItHasMade(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	n := c.nodes[0]
+	backups := t.TempDir()
+	offline(t, c.backupOf(n, "--out", backups)...)
+	n.kill(t)
+	n.cfg.Data = t.TempDir()
+	offline(t, "restore", "--from", backups, "--data", n.cfg.Data, "--yes")
+	c.start(n)
+
+	_, err := run(t, "restore", "--from", backups, "--data", t.TempDir(), "--yes")
+
+	expectConflict(t, err, n)
 }
 
 func TestRehearsalIsNotRememberedAsAMember(t *testing.T) {
@@ -368,13 +467,63 @@ func TestRehearsalIsNotRememberedAsAMember(t *testing.T) {
 	conn, err := rehearsal.DialRaft(t.Context(), first.cfg.Advertise)
 	if err == nil {
 		_ = conn.Close()
-		t.Fatal("the copy has got a Raft connection to its source")
 	}
-	c.warns(first, "restored copy")
+	if !errors.Is(err, clusterid.ErrOther) {
+		t.Fatalf("the copy's Raft connection to its source: got %v, want %v", err, clusterid.ErrOther)
+	}
+	eventually(t, "the source has refused the copy", func() bool { return first.counted(t, refusedTotal, "other_cluster") > 0 })
 
 	if routes := first.Addresses().Expand([]string{absent.cfg.Advertise}); slices.Contains(routes, rehearsal.cfg.Listen) {
 		t.Errorf("the cluster looks for its member at the copy: %v", routes)
 	}
+}
+
+// The rehearsal runs on a retired machine, whose address the others still have in their settings.
+func TestRehearsalTakesNothingFromItsSource(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 1)
+	production := c.nodes[0]
+	source := production.Cluster()
+	backups := t.TempDir()
+	offline(t, c.backupOf(production, "--out", backups)...)
+	rehearsal := c.namesake(production)
+	offline(t, "restore", "--from", backups, "--data", rehearsal.cfg.Data, "--advertise", "127.0.0.1:1", "--yes")
+	c.start(rehearsal)
+	c.ready(rehearsal)
+
+	eventually(t, "an edge of the source is told to stay there", func() bool {
+		err := c.calls(rehearsal, pki.Edge, "e", source)
+		if err == nil {
+			t.Fatal("the rehearsal serves an edge of its source")
+		}
+		return strings.Contains(err.Error(), "still running at "+production.cfg.Advertise)
+	})
+
+	refuses(t, "which is still running", c.backupOf(rehearsal, "--out", backups)...)
+	if files, _ := filepath.Glob(filepath.Join(backups, "barrage-*")); len(files) != 1 {
+		t.Errorf("the folder has %q, want only the source's backup", files)
+	}
+
+	newcomer := &node{cfg: c.config(2)}
+	newcomer.cfg.Join = []string{rehearsal.cfg.Advertise, production.cfg.Advertise}
+	c.nodes = append(c.nodes, newcomer)
+	ctx, cancel := context.WithCancel(t.Context())
+	start := c.prepare(newcomer)
+	started := make(chan error, 1)
+	go func() { started <- start(ctx) }()
+	eventually(t, "a new node does not choose", func() bool {
+		return len(started) > 0 || strings.Contains(fmt.Sprint(newcomer.waitsFor.Load()), "two clusters")
+	})
+	cancel()
+	if err := <-started; err == nil {
+		t.Errorf("the new node has joined cluster %s", newcomer.Cluster())
+	}
+
+	// Once the source is gone, the copy is its successor.
+	production.kill(t)
+	await.Success(t, "the edge follows", func() error { return c.calls(rehearsal, pki.Edge, "e", source) })
+	offline(t, c.backupOf(rehearsal, "--out", backups)...)
 }
 
 func dialFrom(ip string) func(context.Context, string) (net.Conn, error) {

@@ -70,20 +70,33 @@ func (p place) checkAtStart(ctx context.Context, ln net.Listener, log *slog.Logg
 	return nil, p.checkSuccessor(responses)
 }
 
-// checkRestore repeats the check of a restore, when its node first runs at an old member's address. The old cluster may have
-// returned since, and the node may have another address than the restore was told.
+// checkRestore repeats the check of a restore when its node starts. The old cluster may have returned since, or have members that
+// the backup does not know, and the node may have another address than the restore was told.
 func (p place) checkRestore(ctx context.Context) error {
-	if !slices.Contains(p.member.RestoredOver, p.address) {
+	if len(p.member.RestoredOver) == 0 {
 		return nil
 	}
 
-	restore := claim.Restore{Address: p.address, Members: p.member.RestoredOver, Clusters: p.member.RenewedFrom}
-	if err := restore.Check(ctx, p.dial, p.cfg.Displace); err != nil {
+	addresses := slices.Clone(p.member.RestoredOver)
+	sourceRuns := false
+	for _, response := range p.ask(ctx, p.member.RestoredOver) {
+		if slices.Contains(p.member.RenewedFrom, response.State.GetCluster()) {
+			addresses = append(addresses, otherMembers(response.State, "")...)
+			sourceRuns = true
+		}
+	}
+	slices.Sort(addresses)
+	addresses = slices.Compact(addresses)
+
+	if err := (claim.Restore{Address: p.address, Members: addresses}).Check(ctx, p.dial, p.cfg.Displace); err != nil {
 		return err
 	}
 
-	// From now on the address is this node's, so the old cluster must not keep it from restarting.
+	// Unless this is a rehearsal beside the old cluster, it has replaced that. Old nodes that return must not keep it from restarting.
 	p.member.RestoredOver = nil
+	if sourceRuns && !slices.Contains(addresses, p.address) {
+		p.member.RestoredOver = addresses
+	}
 	return p.member.Write(p.cfg.Data)
 }
 
@@ -105,9 +118,9 @@ func (p place) checkName(peer members.SeedResponse, startedMS int64) error {
 }
 
 // checkSuccessor returns a Mismatch if a restore has replaced this node's cluster. That takes a restored cluster at a member's
-// advertised address, while no member has a leader. A restored copy anywhere else is a rehearsal.
+// advertised address, while the running members have no quorum. A restored copy anywhere else is a rehearsal.
 func (p place) checkSuccessor(responses members.Responses) error {
-	if slices.ContainsFunc(responses, func(r members.SeedResponse) bool { return r.HasLeader(p.member.Cluster) }) {
+	if responses.HaveLeader(p.member.Cluster) || responses.CouldElect(p.member.Cluster, p.member.Node) {
 		return nil
 	}
 
@@ -128,7 +141,7 @@ func (c *Core) watchPlace(ctx context.Context, p place, outdated chan<- struct{}
 	ticker := time.NewTicker(placeCheckHeartbeats * c.cfg.Heartbeat)
 	defer ticker.Stop()
 
-	hadLeader := time.Now()
+	var hadLeader time.Time // zero: not since the start
 	for {
 		select {
 		case <-ticker.C:
@@ -153,7 +166,7 @@ func (c *Core) watchPlace(ctx context.Context, p place, outdated chan<- struct{}
 			err = p.checkName(peer, c.server.StartedMS())
 		}
 
-		// An election must not be mistaken for the end of the cluster.
+		// An election must not be mistaken for the end of a cluster that was working.
 		if err == nil && time.Since(hadLeader) > strayHeartbeats*c.cfg.Heartbeat {
 			err = p.checkSuccessor(responses)
 		}

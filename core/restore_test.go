@@ -271,7 +271,7 @@ func TestRestoreNeverOverwrites(t *testing.T) {
 	t.Parallel()
 	one, other := startCluster(t, 1).nodes[0], startCluster(t, 1).nodes[0]
 	dir, replaced := one.cfg.Data, one.Cluster()
-	restore := []string{"restore", "--from", frozenAll, "--data", dir, "--yes"}
+	restore := []string{"restore", "--from", frozenAll, "--data", dir, "--advertise", "127.0.0.1:1", "--yes"}
 	refuses(t, "stop its node", restore...)
 	refuses(t, "stop its node", "set-aside", "--data", dir)
 	offline(t, "restore", "--from", frozenAll, "--data", dir, "--dry-run")

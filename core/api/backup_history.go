@@ -53,6 +53,9 @@ func (b backupService) History(ctx context.Context, _ *rpc.BackupHistoryRequest)
 	for _, r := range records {
 		history.Points = append(history.Points, auditPoint(r))
 	}
+	if len(s.source.Running(ctx)) > 0 {
+		history.RunningSources = s.cfg.Cluster.RenewedFrom
+	}
 	return history, nil
 }
 

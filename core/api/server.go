@@ -72,6 +72,8 @@ type Config struct {
 	Monitor *watch.Monitor
 	// Displace has the running members whose place this node may take.
 	Displace claim.Override
+	// RestoredOver is as in datadir.Member.
+	RestoredOver []string
 }
 
 // A Server connects the parts of a core node, and serves them over gRPC. The replicas call it, so they are opened after
@@ -89,6 +91,7 @@ type Server struct {
 	closing sync.Mutex // held while ctx is ended, and while a replica adds to wg
 
 	shards    *shards.Set
+	source    *claim.Source
 	port      *port.Port
 	peers     *peers.Pool
 	directory *directory.Directory
@@ -134,8 +137,9 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	self := cfg.Credentials.Identity().String()
 
+	s.source = claim.NewSource(s.ctx, cfg.RestoredOver, cfg.Cluster.RenewedFrom, cfg.Overrides.Dial(cfg.Dial))
 	s.port = port.New(s.ctx, port.Config{
-		Cluster: cfg.Cluster, Credentials: cfg.Credentials, Dial: cfg.Dial, Unary: s.unary, Stream: s.stream,
+		Cluster: cfg.Cluster, Credentials: cfg.Credentials, Dial: cfg.Dial, SourceGone: s.source.CheckGone, Unary: s.unary, Stream: s.stream,
 		Extension: cfg.Extension, Addresses: addressbook.Config{File: cfg.AddressFile, Overrides: cfg.Overrides, Started: s.peerStarted},
 	}, s.shards, log, reg)
 	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
@@ -280,6 +284,7 @@ func (s *Server) Close() {
 	s.cancel()
 	s.closing.Unlock()
 	s.port.Close()
+	s.source.Wait()
 	s.wg.Wait()
 	s.lanes.Wait()
 	s.feeds.Wait()

@@ -33,7 +33,7 @@ type Member struct {
 	Members     []string `json:"members,omitempty"`
 	Placed      bool     `json:"placed,omitempty"` // the node began without room shards, because the cluster had a layout
 
-	// RestoredOver has the addresses of the old cluster's members, until a restored node has run at one of them: see claim.Restore.
+	// RestoredOver has the addresses of the old cluster's members, while that may still be running: see claim.Restore.
 	// Releases up to 0.5.0 ignore it.
 	RestoredOver []string `json:"restored_over,omitempty"`
 }

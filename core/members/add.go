@@ -40,7 +40,7 @@ func (m *Manager) Add(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinRespo
 		return &rpc.JoinResponse{Code: uint32(protocol.NotLeader), Message: "this node does not lead control", Leader: leader, State: m.shards.State()}, nil
 	}
 
-	err := m.join(ctx, req, from.String())
+	err := m.join(ctx, req, from.String(), false)
 	if errors.As(err, new(*claim.Conflict)) {
 		m.log.Warn("refused a second process with the name of a running member", "node", node.GetId(), "address", node.GetAddress())
 	} else if err != nil {
@@ -64,14 +64,14 @@ func (m *Manager) joinResponse(err error) *rpc.JoinResponse {
 }
 
 // join adds a node to the control state and to its shards. It runs on control's leader, for one node at a time.
-func (m *Manager) join(ctx context.Context, req *rpc.JoinRequest, actor string) error {
+func (m *Manager) join(ctx context.Context, req *rpc.JoinRequest, actor string, isSelf bool) error {
 	if !m.changing.TryLock() {
 		return errors.New("another node is being added or removed; try again")
 	}
 	defer m.changing.Unlock()
 
 	node := req.GetNode()
-	if err := m.admit(ctx, node, req.GetDisplace()); err != nil {
+	if err := m.admit(ctx, node, req.GetDisplace(), isSelf); err != nil {
 		return err
 	}
 

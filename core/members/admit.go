@@ -12,17 +12,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// admit returns an error unless a node may have the record that it asks for. It runs on control's leader.
-func (m *Manager) admit(ctx context.Context, node *rpc.Node, override claim.Override) error {
+// admit returns an error unless a node may have the record that it asks for. It runs on control's leader. isSelf says that the
+// request comes from this process; a copy of this node has its ID too.
+func (m *Manager) admit(ctx context.Context, node *rpc.Node, override claim.Override, isSelf bool) error {
 	state := m.shards.State()
 	recorded := shards.NodeOf(state, node.GetId())
 	keepsAddress := recorded.GetAddress() == node.GetAddress()
+	contested := formerHolder(state, node) != nil
 
 	// With a wrong address, a voter that restarts would take itself or another member out of the quorum, and perhaps leave too
 	// few voters to correct that. This node may be unable to reach its own address, so it tries only if that is contested.
 	var newcomer *rpc.NodeStatus
-	isSelf := node.GetId() == m.shards.Self().GetId()
-	if formerHolder(state, node) != nil || !keepsAddress && !isSelf {
+	if contested || !keepsAddress && !isSelf {
 		var err error
 		if newcomer, err = m.reach(ctx, node); err != nil {
 			return err

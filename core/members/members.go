@@ -145,7 +145,7 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	defer func() { m.notJoined.Store(&err) }()
 	shard := m.shards.Control()
 	if shard.IsLeader() {
-		return m.join(ctx, m.request(), m.cfg.Actor)
+		return m.join(ctx, m.request(), m.cfg.Actor, true)
 	}
 
 	addresses := slices.Clone(seeds)

@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -28,8 +29,8 @@ type SeedResponse struct {
 	Err     error             // nothing is known about the seed
 }
 
-// HasLeader reports whether the seed belongs to a cluster, and reaches a leader of its control shard.
-func (r SeedResponse) HasLeader(cluster string) bool {
+// hasLeader reports whether the seed belongs to a cluster, and reaches a leader of its control shard.
+func (r SeedResponse) hasLeader(cluster string) bool {
 	leadsControl := func(node *rpc.NodeStatus) bool {
 		return slices.ContainsFunc(node.GetShards(), func(shard *rpc.ShardStatus) bool {
 			return shard.GetShard() == shards.ControlID && shard.GetLeader() == node.GetNode().GetId()
@@ -40,6 +41,26 @@ func (r SeedResponse) HasLeader(cluster string) bool {
 
 // Responses has the response of each seed.
 type Responses []SeedResponse
+
+// HaveLeader reports whether any seed reaches a leader of a cluster's control shard.
+func (all Responses) HaveLeader(cluster string) bool {
+	return slices.ContainsFunc(all, func(r SeedResponse) bool { return r.hasLeader(cluster) })
+}
+
+// CouldElect reports whether a seed reaches enough voters of a cluster's control shard to elect a leader with the node self.
+func (all Responses) CouldElect(cluster, self string) bool {
+	seed := all.Newest(cluster)
+	for _, shard := range rpc.AllShards(seed.State, seed.Running) {
+		if shard.GetShard() != shards.ControlID {
+			continue
+		}
+
+		isAbsent := func(id string) bool { return id != self && survey.Node(seed.Running, id) == nil }
+		present := slices.DeleteFunc(slices.Clone(shard.GetVoters()), isAbsent)
+		return len(present) > len(shard.GetVoters())/2
+	}
+	return false
+}
 
 // Newest returns the response with the newest state of a cluster. It has no State if no seed belongs to that cluster.
 func (all Responses) Newest(cluster string) (newest SeedResponse) {
@@ -75,7 +96,7 @@ func Ask(ctx context.Context, peers []string, cluster string, creds *pki.Credent
 	defer cancel()
 
 	return querySeeds(ctx, peers, creds, dial, func(r SeedResponse) {
-		if r.HasLeader(cluster) {
+		if r.hasLeader(cluster) {
 			cancel()
 		}
 	})

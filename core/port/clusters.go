@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -76,9 +77,11 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 	switch id := named[0]; {
 	case id == p.cfg.Cluster.ID:
 		return nil
-	case from.Role != pki.Core && (id == clusterid.None || slices.Contains(p.cfg.Cluster.RenewedFrom, id)):
-		// A process other than a core node may have no cluster yet, or come from one that this cluster has replaced.
-		return nil
+	case from.Role != pki.Core && id == clusterid.None:
+		return nil // it has no cluster yet
+	case from.Role != pki.Core && slices.Contains(p.cfg.Cluster.RenewedFrom, id):
+		// The process would follow this cluster for good, so that must really have replaced the other one.
+		return p.cfg.SourceGone()
 	case id == clusterid.None && method == rpc.Operator_ClusterStatus_FullMethodName:
 		return nil // a node without data is looking for its cluster
 	default:
@@ -135,6 +138,28 @@ func (p *Port) knows(name string) bool {
 		return len(peers) == 0 // an older release has created the directory, and was stopped before it had joined
 	}
 	return !removed && slices.Contains(p.cfg.Cluster.Members, name)
+}
+
+// checkHistory refuses a Raft connection that proves that this cluster's ID has two histories. A sole voter has written every
+// change of members itself, so it knows all nodes that ever had a reason to connect. Raft would mix the two logs: the terms of
+// a sole voter are chosen without any peer, so they say nothing about whose entries they are.
+func (p *Port) checkHistory(peer pki.Identity) error {
+	self := p.shards.Self().GetId()
+	hasName := func(id string) bool { return shards.BaseName(id) == peer.Name }
+
+	members := p.shards.Control().Peers()
+	hasOtherVoter := slices.ContainsFunc(members, func(m replica.Peer) bool { return m.Voter && m.ID != self })
+	isMember := slices.ContainsFunc(members, func(m replica.Peer) bool { return hasName(m.ID) })
+	wasMember := slices.ContainsFunc(p.shards.State().GetNodes(), func(n *rpc.Node) bool { return hasName(n.GetId()) })
+	if len(members) == 0 || hasOtherVoter || isMember || wasMember {
+		return nil
+	}
+
+	err := fmt.Errorf("%w: %s counts core node %s among its members, but never was a member here: "+
+		"either this node's data was reverted to a time when it was alone, or that node belongs to a clone of it; stop the wrong side",
+		clusterid.ErrOther, describe(peer), self)
+	p.refuse(reasonOther, err)
+	return err
 }
 
 // OtherCluster reports that a process belongs to another cluster, and returns the refusal.

@@ -50,6 +50,8 @@ type Config struct {
 	Extension   *Extension // may be nil
 	// Addresses configures the address book. New adds the peers, the credentials and the log.
 	Addresses addressbook.Config
+	// SourceGone returns an error while the processes of a cluster that this one was restored from must stay there.
+	SourceGone func() error
 	// Unary and Stream intercept every gRPC call.
 	Unary  grpc.UnaryServerInterceptor
 	Stream grpc.StreamServerInterceptor
@@ -113,15 +115,14 @@ func (p *Port) Serve(ln net.Listener, raft func(net.Conn)) error {
 		l.extension.addTo(l.config)
 	}
 	l.raft = func(conn *tls.Conn) {
-		if err := p.checkRaft(p.ctx, conn); err != nil {
-			_ = conn.Close() // checkRaft has reported it
+		peer, _ := pki.PeerIdentity(conn.ConnectionState()) // the listener has checked it
+		if p.checkRaft(p.ctx, conn) != nil || p.checkHistory(peer) != nil {
+			_ = conn.Close() // the check has reported it
 			return
 		}
 
 		// A certificate alone does not make a member: a restored copy has the same one.
-		if peer, err := pki.PeerIdentity(conn.ConnectionState()); err == nil {
-			p.addresses.NoteSource(peer.Name, conn.RemoteAddr())
-		}
+		p.addresses.NoteSource(peer.Name, conn.RemoteAddr())
 		raft(conn)
 	}
 	l.failed = p.noteFailedAccept

@@ -82,23 +82,17 @@ type Build struct {
 	Deleted  int // rooms that were deleted again
 }
 
-// RenewedFrom returns the IDs of the clusters that the new one replaces, oldest first.
-func (b *Build) RenewedFrom() []string {
-	clusters := []string(b.Plan.clusters)
-	for _, id := range b.Replaces {
-		if !slices.Contains(clusters, id) {
-			// List it as the oldest ancestor, so that a later restore never prefers its backups.
-			clusters = append([]string{id}, clusters...)
-		}
-	}
-	return clusters
-}
-
 // Run writes a data directory. It compares each shard with its sources, and loads it as a node will. After an error, the
 // directory must be removed.
 func (b *Build) Run(ctx context.Context, dir string) error {
 	b.Cluster = rand.Text()
-	m := &datadir.Member{Node: b.Node.ID, Cluster: b.Cluster, Members: []string{shards.BaseName(b.Node.ID)}, RenewedFrom: b.RenewedFrom()}
+	m := &datadir.Member{Node: b.Node.ID, Cluster: b.Cluster, Members: []string{shards.BaseName(b.Node.ID)}, RenewedFrom: b.Plan.clusters}
+	for _, id := range b.Replaces {
+		if !slices.Contains(m.RenewedFrom, id) {
+			// List it as the oldest ancestor, so that a later restore never prefers its backups.
+			m.RenewedFrom = append([]string{id}, m.RenewedFrom...)
+		}
+	}
 	for _, c := range b.Plan.Shards[1:] {
 		m.Shards = append(m.Shards, c.ID)
 	}

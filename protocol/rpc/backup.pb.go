@@ -149,12 +149,13 @@ func (*BackupHistoryRequest) Descriptor() ([]byte, []int) {
 
 // BackupHistory includes every record that was acknowledged before the call.
 type BackupHistory struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Run           string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`       // changes whenever the node starts
-	Points        []*AuditPoint          `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"` // the oldest first
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Cluster        string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Run            string                 `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`                                             // changes whenever the node starts
+	Points         []*AuditPoint          `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`                                       // the oldest first
+	RunningSources []string               `protobuf:"bytes,4,rep,name=running_sources,json=runningSources,proto3" json:"running_sources,omitempty"` // ids of the clusters that this one was restored from, if one of them still runs
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BackupHistory) Reset() {
@@ -204,6 +205,13 @@ func (x *BackupHistory) GetRun() string {
 func (x *BackupHistory) GetPoints() []*AuditPoint {
 	if x != nil {
 		return x.Points
+	}
+	return nil
+}
+
+func (x *BackupHistory) GetRunningSources() []string {
+	if x != nil {
+		return x.RunningSources
 	}
 	return nil
 }
@@ -390,11 +398,12 @@ const file_protocol_rpc_backup_proto_rawDesc = "" +
 	"\rsettings_only\x18\x01 \x01(\bR\fsettingsOnly\"!\n" +
 	"\vBackupChunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\x16\n" +
-	"\x14BackupHistoryRequest\"o\n" +
+	"\x14BackupHistoryRequest\"\x98\x01\n" +
 	"\rBackupHistory\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\tR\x03run\x122\n" +
-	"\x06points\x18\x03 \x03(\v2\x1a.barrage.rpc.v1.AuditPointR\x06points\":\n" +
+	"\x06points\x18\x03 \x03(\v2\x1a.barrage.rpc.v1.AuditPointR\x06points\x12'\n" +
+	"\x0frunning_sources\x18\x04 \x03(\tR\x0erunningSources\":\n" +
 	"\n" +
 	"AuditPoint\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +

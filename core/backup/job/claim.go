@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"slices"
 
 	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/datadir"
@@ -10,13 +11,14 @@ import (
 
 // checkClaim refuses a restore that would displace living members of the cluster that it comes from.
 func (r Restore) checkClaim(ctx context.Context, b *restore.Build) error {
-	restored := claim.Restore{Address: b.Node.Address, Members: b.Plan.Addresses(), Clusters: b.RenewedFrom()}
+	restored := claim.Restore{Address: b.Node.Address, Members: b.Plan.Addresses()}
 	return restored.Check(ctx, nil, r.Displace)
 }
 
 // saveClaim makes the node in dir repeat the check at its first start, unless the operator has already overridden it.
 func (r Restore) saveClaim(b *restore.Build, dir string) error {
-	if len(r.Displace) > 0 {
+	addresses := b.Plan.Addresses()
+	if slices.ContainsFunc(addresses, func(address string) bool { return slices.Contains(r.Displace, address) }) {
 		return nil
 	}
 
@@ -24,6 +26,6 @@ func (r Restore) saveClaim(b *restore.Build, dir string) error {
 	if err != nil {
 		return err
 	}
-	member.RestoredOver = b.Plan.Addresses()
+	member.RestoredOver = addresses
 	return member.Write(dir)
 }

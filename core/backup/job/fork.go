@@ -21,7 +21,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// maxNamedBackups bounds the backups that a message names. A notice has all of them.
+// maxNamedBackups bounds the backups that a message names. A notice has all that existed when it was written.
 const maxNamedBackups = 3
 
 // A History is the past of one copy of a cluster, as one of its nodes reports it.
@@ -29,6 +29,8 @@ type History struct {
 	Cluster string
 	Run     string // changes whenever that node starts
 	Trail   auditlog.Trail
+
+	RunningSources []string // see rpc.BackupHistory
 }
 
 // ReadHistory asks a node for its history. It returns nil if the node's version is too old to have one.
@@ -41,7 +43,7 @@ func ReadHistory(ctx context.Context, core rpc.BackupsClient) (*History, error) 
 		return nil, err
 	}
 
-	h := &History{Cluster: res.GetCluster(), Run: res.GetRun()}
+	h := &History{Cluster: res.GetCluster(), Run: res.GetRun(), RunningSources: res.GetRunningSources()}
 	for _, p := range res.GetPoints() {
 		h.Trail = append(h.Trail, pointFrom(p))
 	}
@@ -117,6 +119,8 @@ type comparison struct {
 	own, foreign               []string // the names of backups, the newest first
 	ownRuns, foreignRuns       []string // that have sent them
 	ownNotices, foreignNotices []location.Notice
+
+	isRehearsal bool // the location is that of a running cluster which this one was restored from
 }
 
 func (c *comparison) compare(ctx context.Context, progress func()) {
@@ -143,6 +147,14 @@ func (c *comparison) compare(ctx context.Context, progress func()) {
 			c.foreign = append(c.foreign, e.Name)
 		} else {
 			c.own = append(c.own, e.Name)
+		}
+	}
+
+	// A rehearsal has an id of its own, but a later restore would take its backups for the continuation of these.
+	for _, source := range c.history.RunningSources {
+		for _, e := range c.listing.Backups(source) {
+			c.foreign = append(c.foreign, e.Name)
+			c.isRehearsal = true
 		}
 	}
 
@@ -176,7 +188,7 @@ func (c *comparison) refused() bool {
 
 // isCopy reports whether this is certainly not the original: a process from its past has gone on without it.
 func (c *comparison) isCopy() bool {
-	return slices.ContainsFunc(c.foreignRuns, func(run string) bool { return run != c.history.Run && slices.Contains(c.ownRuns, run) })
+	return c.isRehearsal || slices.ContainsFunc(c.foreignRuns, func(run string) bool { return run != c.history.Run && slices.Contains(c.ownRuns, run) })
 }
 
 // refuse returns the error of a refused backup. If this may be the original, it leaves a notice, so that the other copy
@@ -215,6 +227,10 @@ func (c *comparison) location() string {
 // describe says what was found, and what to do.
 func (c *comparison) describe() string {
 	runbook := problem.BackupsForked.Runbook()
+	if c.isRehearsal {
+		return fmt.Sprintf("%s has the backups of the cluster that this one was restored from, which is still running. "+
+			"Give this copy a new location, or stop that cluster if this one replaces it: see %s", c.location(), runbook)
+	}
 	if len(c.foreign) == 0 {
 		return fmt.Sprintf("another copy of this cluster has tried to store backups here, and left %s. "+
 			"Give the clone its own location, and then delete that file: see %s", c.listing.Path(c.foreignNotices[0].Name), runbook)

@@ -88,7 +88,7 @@ func killRestores(t *testing.T, stride int) {
 	o, c := rig.CLI{Program: rig.Binary(t)}, rig.NewCluster(t, rig.Binary(t))
 	_, tls := c.Issue(t, pki.Core, "n1")
 	dir := filepath.Join(c.Dir, "data")
-	restore := []string{"core", "restore", "--from", frozenBackup, "--data", dir, "--yes"}
+	restore := []string{"core", "restore", "--from", frozenBackup, "--data", dir, "--advertise", "127.0.0.1:1", "--yes"}
 	setAside := []string{"core", "set-aside", "--data", dir, "--name", "old"}
 	whole := func(dir string) bool {
 		out, err := o.TryLocal(t, "core", "inspect", dir)

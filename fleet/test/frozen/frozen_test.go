@@ -69,7 +69,7 @@ func verifyRelease(t *testing.T, release string) {
 	})
 	t.Run(filepath.Base(release)+"/backup", func(t *testing.T) {
 		data := t.TempDir()
-		inProcess(t).client(t).run("core restore --yes --time backup --node "+nodeName, "--from", filepath.Join(release, "all.backup"), "--data", data)
+		inProcess(t).client(t).run("core restore --yes --time backup --advertise 127.0.0.1:1 --node "+nodeName, "--from", filepath.Join(release, "all.backup"), "--data", data)
 		verify(t, release, data, volatile, renewed)
 	})
 }
