@@ -42,8 +42,9 @@ jobs:
       - name: Run with this night's seeds
         run: |
           first=$((100000 + GITHUB_RUN_NUMBER * 40))
+          slips=$((10001 + GITHUB_RUN_NUMBER * 7 % 9990)) # the fault search has operators' slips only in these seeds
           set -x
-          make "$TARGET" RAPID_SEED="${first}0000" SEEDS="$first-$((first + 39))" PARALLEL=3 RACE=off
+          make "$TARGET" RAPID_SEED="${first}0000" SEEDS="$first-$((first + 39)),$slips-$((slips + 6))" PARALLEL=3 RACE=off
         env:
           TARGET: ${{ matrix.target }}
           NO_SKIPS: "1"

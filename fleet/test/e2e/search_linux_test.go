@@ -199,7 +199,7 @@ func faultSource(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 2))
 // seedSchedule returns the rounds of a seed, and whether they run on six nodes.
 func seedSchedule(source *rand.Rand, seed uint64) (rounds []faultRound, sixNodes bool) {
 	switch {
-	case seed >= firstSlipSeed:
+	case firstSlipSeed <= seed && seed <= lastSlipSeed:
 		rounds = slipSchedule(source, seed)
 		return rounds, anyFault(rounds, needsSixNodes)
 	case hasSixNodes(seed):

@@ -17,7 +17,7 @@ import (
 )
 
 // searchSlips are an operator's mistakes. None of them may cost a healthy member its place. A change of this table
-// changes the schedules of the seeds from firstSlipSeed on.
+// changes the schedules of the seeds that have a slip.
 var searchSlips = []fault{
 	{name: "namesake", class: onMembership, begin: startNamesake, mayTakeOver: true},
 	{name: "clone", class: onMembership, begin: startClone, mayTakeOver: true},
@@ -28,8 +28,11 @@ var searchSlips = []fault{
 	{name: "address-reused", class: onMembership, begin: reuseAddress, twoRegions: true, stopsVictim: true},
 }
 
-// firstSlipSeed is the first seed that has a slip. All later ones have one too.
-const firstSlipSeed = 10001
+// The seeds that have a slip. The others have the grey faults and the stories.
+const (
+	firstSlipSeed = 10001
+	lastSlipSeed  = 19999
+)
 
 func (f fault) isSlip() bool { return f.class == onMembership }
 
