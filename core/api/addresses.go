@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"net"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/peer/addressbook"
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -33,6 +36,23 @@ func (s *Server) peerStarted(ctx context.Context, peer addressbook.Peer) (unixMS
 	defer cancel()
 	st, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
 	return st.GetStartedMs(), err == nil && shards.BaseName(st.GetNode().GetId()) == peer.Name
+}
+
+// isMemberAt implements addressbook.Config.IsMember. A node of another cluster refuses the call.
+func (s *Server) isMemberAt(ctx context.Context, peer addressbook.Peer, address string) bool {
+	dial := func(ctx context.Context, _ string) (net.Conn, error) {
+		return s.cfg.Dial(dialer.WithWanted(ctx, peer.Address), address)
+	}
+	conn, err := peers.Dial(peer.Address, s.cfg.Credentials, dial, peers.Naming(s.cfg.Cluster.ID))
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }()
+
+	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
+	defer cancel()
+	_, err = rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
+	return err == nil
 }
 
 // brokenAddresses reports the core nodes that this one could not reach at their advertised addresses after a restart.

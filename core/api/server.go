@@ -140,7 +140,8 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.source = claim.NewSource(s.ctx, cfg.RestoredOver, cfg.Cluster.RenewedFrom, cfg.Overrides.Dial(cfg.Dial))
 	s.port = port.New(s.ctx, port.Config{
 		Cluster: cfg.Cluster, Credentials: cfg.Credentials, Dial: cfg.Dial, SourceGone: s.source.CheckGone, Unary: s.unary, Stream: s.stream,
-		Extension: cfg.Extension, Addresses: addressbook.Config{File: cfg.AddressFile, Overrides: cfg.Overrides, Started: s.peerStarted},
+		Extension: cfg.Extension,
+		Addresses: addressbook.Config{File: cfg.AddressFile, Overrides: cfg.Overrides, Started: s.peerStarted, IsMember: s.isMemberAt},
 	}, s.shards, log, reg)
 	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
 	s.peers = peers.NewPool(s.shards, cfg.Credentials, s.port.Dial, log, ownCluster...)

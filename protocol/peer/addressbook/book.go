@@ -45,6 +45,9 @@ type Config struct {
 	// Started asks a peer, over a connection that is already open, when its process has started. It returns false if the
 	// peer does not respond. If Started is nil, a peer counts as running only while a remembered address works.
 	Started func(context.Context, Peer) (unixMS int64, ok bool)
+	// IsMember reports whether the node at an IP address accepts this process's cluster. A restored copy has the peer's
+	// certificate too. If IsMember is nil, the certificate is enough.
+	IsMember func(ctx context.Context, peer Peer, address string) bool
 }
 
 // A Book knows where core nodes can be reached. Its methods are safe for concurrent use.

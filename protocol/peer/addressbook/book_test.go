@@ -47,6 +47,7 @@ type world struct {
 	mu       sync.Mutex        // guards the fields below
 	resolved string            // what b's name resolves to
 	hosts    map[string]string // by IP address
+	copyAt   string            // the IP address of a node of another cluster
 	started  int64             // when b has started; 0: it is down
 }
 
@@ -94,6 +95,11 @@ func (w *world) restart() {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			return w.started, w.started != 0
+		},
+		IsMember: func(_ context.Context, _ addressbook.Peer, address string) bool {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return address != w.copyAt
 		},
 	})
 	w.book = book
@@ -204,6 +210,19 @@ func TestMovedNodeIsFoundWhereItConnectsFrom(t *testing.T) {
 
 		w.restart()
 		w.wantConnect(newIP)
+	})
+}
+
+func TestCopyWithTheSameCertificateIsNotRemembered(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.change(func() {
+			w.resolved = newIP
+			w.hosts[newIP] = "b"
+			w.copyAt = newIP
+		})
+		w.restart()
+
+		w.wantConnect(oldIP)
 	})
 }
 

@@ -113,6 +113,11 @@ func (b *Book) check(ctx context.Context, dial dialer.Dial, peer Peer) {
 
 	e.route = ""
 	found, err := b.probe(ctx, dial, peer, target)
+
+	isNewAddress := err == nil && found.Address != peer.Address && found.Address != e.Resolved
+	if isNewAddress && b.cfg.IsMember != nil && !b.cfg.IsMember(ctx, peer, found.Address) {
+		err = fmt.Errorf("%s leads to %s, which does not respond as a member of this cluster", target, found.Address)
+	}
 	if err == nil {
 		e.route = target
 	}
