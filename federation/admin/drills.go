@@ -35,7 +35,7 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 		return nil, err
 	}
 
-	st, err := a.status(ctx)
+	st, err := service.StatusForDrill(ctx, a.status)
 	if err != nil {
 		return nil, err
 	}

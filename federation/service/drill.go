@@ -58,6 +58,30 @@ func (d Drill) Check() error {
 	return nil
 }
 
+// While a shard is split or moved, a voter may not follow it for a moment. StatusForDrill waits this long for that to end.
+const (
+	followTimeout = 5 * time.Second
+	followBackoff = 100 * time.Millisecond
+)
+
+// StatusForDrill returns the status that decides whether a drill may start. If all nodes respond but a voter does not follow
+// its leader, it first waits a moment.
+func StatusForDrill(ctx context.Context, fetch func(context.Context) (*rpc.ClusterStatusResponse, error)) (*rpc.ClusterStatusResponse, error) {
+	deadline := time.Now().Add(followTimeout)
+	for {
+		st, err := fetch(ctx)
+		if err != nil || len(st.GetUnreachable()) > 0 || survey.FitForDrill(st) == nil || time.Now().After(deadline) {
+			return st, err
+		}
+
+		select {
+		case <-time.After(followBackoff):
+		case <-ctx.Done():
+			return st, nil
+		}
+	}
+}
+
 // CheckDrillReady returns a conflict while another drill runs or core nodes are down.
 func CheckDrillReady(st *rpc.ClusterStatusResponse) error {
 	if left := time.Duration(st.GetDrillLeftMs()) * time.Millisecond; left > 0 {

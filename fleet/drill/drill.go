@@ -271,7 +271,9 @@ func (d *drill) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 
-	clusterStatus, err := d.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+	clusterStatus, err := service.StatusForDrill(ctx, func(ctx context.Context) (*rpc.ClusterStatusResponse, error) {
+		return d.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+	})
 	if err != nil {
 		return rpc.Explain(err, d.Server)
 	}
