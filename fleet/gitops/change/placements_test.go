@@ -132,6 +132,11 @@ func TestWaveMustKeepQuorum(t *testing.T) {
 		}
 		l.Core.State.Layout = &rpc.Layout{Replicas: []*rpc.Replicas{shard}}
 		l.Core.Nodes[0].Shards[2].Voters = shard.Voters
+		for _, follower := range l.Core.Nodes[1:] {
+			for _, led := range l.Core.Nodes[0].Shards[1:] {
+				follower.Shards = append(follower.Shards, &rpc.ShardStatus{Shard: led.Shard, State: "follower", Voters: led.Voters})
+			}
+		}
 		p := must(c.Plan(l))
 		contains(t, p.Notes, x.note)
 		if len(p.Refused) > 0 {
