@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -153,6 +154,7 @@ func TestCloseReportsWhichOutcomesAreUnknown(t *testing.T) {
 
 func TestCommandsFromBeforeAPauseAreRefused(t *testing.T) {
 	inCluster(t, "a", nil, func(f *fakeCluster) {
+		synctest.Wait() // a timer of this very moment would overwrite the simulated pause
 		f.recordAlive(time.Now())
 		f.processPauses.lastAlive.Add(-int64(time.Minute))
 		deadline := time.Now().Add(10 * time.Second)
