@@ -138,9 +138,12 @@ func TestLostCoreNodeIsTriedLast(t *testing.T) {
 	await.True(t, "the edge is connected again", func() bool { return e.Ready() == nil })
 	mu.Lock()
 	defer mu.Unlock()
-	// If core was not back yet when the edge tried the third node, the second was next.
-	if slices.Contains(tried[:slices.Index(tried, "third:1")], "second:1") {
-		t.Errorf("tried %v", tried)
+
+	// The search begins with the first node. Before that, a call on the broken connection may make gRPC dial the second once more.
+	// And if core was not back yet when the edge tried the third node, the second was next.
+	beforeThird := tried[:slices.Index(tried, "third:1")]
+	if i := slices.Index(beforeThird, "first:1"); i >= 0 && slices.Contains(beforeThird[i:], "second:1") {
+		t.Errorf("tried %v, want the third node before the second", tried)
 	}
 }
 
