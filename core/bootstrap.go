@@ -123,8 +123,8 @@ func currentCluster(responses members.Responses) (newest *rpc.ControlState, _ er
 		case slices.ContainsFunc(responses, replaces) && !responses.HaveLeader(s.GetCluster()):
 			// Another seed's cluster has replaced this one, so skip it.
 		case newest != nil && newest.GetCluster() != s.GetCluster():
-			return nil, fmt.Errorf("the nodes in join belong to two clusters, %s at %s and %s at %s: stop the nodes of the wrong one, or take them out of join",
-				newest.GetCluster(), responses.Newest(newest.GetCluster()).Address, s.GetCluster(), response.Address)
+			return nil, fmt.Errorf("the nodes in join belong to two clusters, %s and %s, at %s and %s: stop the nodes of the wrong one, or take them out of join",
+				newest.GetCluster(), s.GetCluster(), responses.Newest(newest.GetCluster()).Address, response.Address)
 		case newest == nil || s.GetVersion() > newest.GetVersion():
 			newest = s
 		}
