@@ -6,6 +6,7 @@
 package core_test
 
 import (
+	"fmt"
 	"net"
 	"testing"
 
@@ -118,5 +119,27 @@ func TestNodeRejoinsAfterAnotherHasUsedItsAddress(t *testing.T) {
 
 	// The owner's own logs show nothing of this, and no leader dials it any more.
 	c.start(owner)
+	c.expectVoters(c.nodes...)
+}
+
+// Containers get new IP addresses together, and find each other only through the names in join.
+func TestNodesThatAllGetNewIPAddressesRejoin(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+
+	var join []string
+	for i, n := range c.nodes {
+		ip := fmt.Sprint("127.0.0.", 11+i)
+		_, port, _ := net.SplitHostPort(n.cfg.Listen)
+		n.cfg.Listen = net.JoinHostPort(ip, port)
+		n.dial = dialFrom(ip)
+		join = append(join, n.cfg.Listen)
+	}
+	for _, n := range c.nodes {
+		n.cfg.Join = join
+	}
+	c.restart(c.nodes...)
+
 	c.expectVoters(c.nodes...)
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
@@ -76,6 +77,10 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 
 	switch id := named[0]; {
 	case id == p.cfg.Cluster.ID:
+		// If all nodes have moved, their attempts to join are the only connections between them.
+		if caller, ok := grpcpeer.FromContext(ctx); ok && from.Role == pki.Core {
+			p.addresses.NoteSource(from.Name, caller.Addr)
+		}
 		return nil
 	case from.Role != pki.Core && id == clusterid.None:
 		return nil // it has no cluster yet
