@@ -190,6 +190,31 @@ func TestRunningCloneIsRefused(t *testing.T) {
 	}
 }
 
+// This clone has the original's ID and advertised address, so only the time of its start tells the two apart.
+func TestCloneDoesNotChangeTheRecordOfItsOriginal(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	original := c.nodes[2]
+	clone := c.clone(original)
+	clone.advertise = original.cfg.Advertise
+	clone.cfg.Learner = true
+	if err := os.Remove(filepath.Join(clone.cfg.Data, addressbook.FileName)); err != nil {
+		t.Fatal(err)
+	}
+	before, _ := original.State()
+
+	c.start(clone)
+
+	expectConflict(t, c.failure(clone), original)
+	c.expectVoters(c.nodes[:3]...)
+
+	// The original would have corrected its record by now, so look for any change.
+	if after, _ := original.State(); after.GetVersion() != before.GetVersion() {
+		t.Errorf("the control state has version %d, want %d", after.GetVersion(), before.GetVersion())
+	}
+}
+
 func TestReplacedNodeIsToldThatItWasRemoved(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()

@@ -161,7 +161,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 
 	s.members = members.New(members.Config{
 		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.callAll, OtherCluster: s.port.OtherCluster,
-		Displace: cfg.Displace,
+		Displace: cfg.Displace, StartedMS: s.StartedMS(),
 		Dial: func(address string) (*grpc.ClientConn, error) {
 			return peers.Dial(address, cfg.Credentials, cfg.Overrides.Dial(cfg.Dial), ownCluster...)
 		},

@@ -71,7 +71,7 @@ func (m *Manager) join(ctx context.Context, req *rpc.JoinRequest, actor string, 
 	defer m.changing.Unlock()
 
 	node := req.GetNode()
-	if err := m.admit(ctx, node, req.GetDisplace(), isSelf); err != nil {
+	if err := m.admit(ctx, req, isSelf); err != nil {
 		return err
 	}
 

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -14,7 +15,8 @@ import (
 
 // admit returns an error unless a node may have the record that it asks for. It runs on control's leader. isSelf says that the
 // request comes from this process; a copy of this node has its ID too.
-func (m *Manager) admit(ctx context.Context, node *rpc.Node, override claim.Override, isSelf bool) error {
+func (m *Manager) admit(ctx context.Context, req *rpc.JoinRequest, isSelf bool) error {
+	node := req.GetNode()
 	state := m.shards.State()
 	recorded := shards.NodeOf(state, node.GetId())
 	keepsAddress := recorded.GetAddress() == node.GetAddress()
@@ -31,17 +33,18 @@ func (m *Manager) admit(ctx context.Context, node *rpc.Node, override claim.Over
 	}
 
 	predecessors := otherIDs(state, node)
-	moves := recorded != nil && !keepsAddress
-	if len(predecessors) == 0 && !moves {
+	if len(predecessors) == 0 && recorded == nil {
 		return nil // it takes nobody's place
 	}
 
-	// The newcomer may respond at the recorded address too, for example if only its DNS name changes.
+	// The newcomer itself may respond at the recorded address. An older release does not say when it has started, so unless it was
+	// reached above, any process with its ID counts as the newcomer.
+	startedMS := cmp.Or(req.GetStartedMs(), newcomer.GetStartedMs())
 	running, _ := m.cfg.Statuses(ctx)
 	others := slices.DeleteFunc(slices.Clone(running), func(status *rpc.NodeStatus) bool {
-		return status.GetNode().GetId() == node.GetId() && (newcomer == nil || status.GetStartedMs() == newcomer.GetStartedMs())
+		return status.GetNode().GetId() == node.GetId() && (startedMS == 0 || status.GetStartedMs() == startedMS)
 	})
-	if err := claim.CheckName(shards.BaseName(node.GetId()), state, others, override); err != nil {
+	if err := claim.CheckName(shards.BaseName(node.GetId()), state, others, req.GetDisplace()); err != nil {
 		return err
 	}
 

@@ -38,6 +38,8 @@ const (
 // Config is what a Manager needs from the rest of the node.
 type Config struct {
 	Actor string // this node, in the audit log
+	// StartedMS is the start of this process, as its status gives it.
+	StartedMS int64
 	// Record returns this node's record as it should be.
 	Record func() *rpc.Node
 	// Statuses queries all nodes for their status, this one included.
@@ -185,7 +187,7 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 }
 
 func (m *Manager) request() *rpc.JoinRequest {
-	return &rpc.JoinRequest{Node: m.cfg.Record(), Displace: m.cfg.Displace}
+	return &rpc.JoinRequest{Node: m.cfg.Record(), Displace: m.cfg.Displace, StartedMs: m.cfg.StartedMS}
 }
 
 // identify returns the ID of the node at address, if it is a member of cluster. An empty cluster stands for any.

@@ -5740,7 +5740,8 @@ func (*RelayResponse_Reset_) isRelayResponse_Frame() {}
 type JoinRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Displace      []string               `protobuf:"bytes,2,rep,name=displace,proto3" json:"displace,omitempty"` // addresses of running members whose place the node may take
+	Displace      []string               `protobuf:"bytes,2,rep,name=displace,proto3" json:"displace,omitempty"`                     // addresses of running members whose place the node may take
+	StartedMs     int64                  `protobuf:"varint,3,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"` // as in the node's status; it tells the caller from a copy with the same id. 0: an older release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5787,6 +5788,13 @@ func (x *JoinRequest) GetDisplace() []string {
 		return x.Displace
 	}
 	return nil
+}
+
+func (x *JoinRequest) GetStartedMs() int64 {
+	if x != nil {
+		return x.StartedMs
+	}
+	return 0
 }
 
 type JoinResponse struct {
@@ -7653,10 +7661,12 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04edge\x18\x01 \x01(\x06R\x04edge\x12;\n" +
 	"\aresults\x18\x02 \x01(\v2\x1f.barrage.rpc.v1.ProposalResultsH\x00R\aresults\x121\n" +
 	"\x05reset\x18\x03 \x01(\v2\x19.barrage.rpc.v1.LaneResetH\x00R\x05resetB\a\n" +
-	"\x05frame\"S\n" +
+	"\x05frame\"r\n" +
 	"\vJoinRequest\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x1a\n" +
-	"\bdisplace\x18\x02 \x03(\tR\bdisplace\"\xa4\x01\n" +
+	"\bdisplace\x18\x02 \x03(\tR\bdisplace\x12\x1d\n" +
+	"\n" +
+	"started_ms\x18\x03 \x01(\x03R\tstartedMs\"\xa4\x01\n" +
 	"\fJoinResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
