@@ -530,20 +530,27 @@ func (x *EdgeActivity) GetExperience() *Experience {
 
 // Experience is the service that an edge's users have got during experience.Window. It leaves out canaries.
 type Experience struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Users         uint32                 `protobuf:"varint,1,opt,name=users,proto3" json:"users,omitempty"`                                   // connected now
-	Entered       uint32                 `protobuf:"varint,2,opt,name=entered,proto3" json:"entered,omitempty"`                               // connects that succeeded
-	Refused       uint32                 `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`                               // attempts to get in that were refused as the client's fault
-	Shed          uint32                 `protobuf:"varint,4,opt,name=shed,proto3" json:"shed,omitempty"`                                     // attempts to get in that the service could not handle
-	Refusal       string                 `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`                                // the reason of a lockout, or else the most frequent one
-	Accepted      uint32                 `protobuf:"varint,6,opt,name=accepted,proto3" json:"accepted,omitempty"`                             // messages; of each sender at most one in two seconds
-	Failed        uint32                 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`                                 // the same, for messages that failed in the service
-	AckP90Ms      uint32                 `protobuf:"varint,8,opt,name=ack_p90_ms,json=ackP90Ms,proto3" json:"ack_p90_ms,omitempty"`           // from a publish to its acknowledgement; 0: there was none
-	AgeP90Ms      uint32                 `protobuf:"varint,9,opt,name=age_p90_ms,json=ageP90Ms,proto3" json:"age_p90_ms,omitempty"`           // from a message's entry into the log to its delivery; 0: there was none
-	Symptoms      []string               `protobuf:"bytes,10,rep,name=symptoms,proto3" json:"symptoms,omitempty"`                             // values of experience.Symptom
-	ReportAgeMs   uint32                 `protobuf:"varint,11,opt,name=report_age_ms,json=reportAgeMs,proto3" json:"report_age_ms,omitempty"` // set by the core node
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state                  protoimpl.MessageState `protogen:"open.v1"`
+	Users                  uint32                 `protobuf:"varint,1,opt,name=users,proto3" json:"users,omitempty"`                                      // connected now
+	Entered                uint32                 `protobuf:"varint,2,opt,name=entered,proto3" json:"entered,omitempty"`                                  // connects that succeeded
+	Refused                uint32                 `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`                                  // attempts to get in that were refused as the client's fault
+	Shed                   uint32                 `protobuf:"varint,4,opt,name=shed,proto3" json:"shed,omitempty"`                                        // attempts to get in that the service could not handle
+	Refusal                string                 `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`                                   // the reason of a lockout, or else the most frequent one
+	Accepted               uint32                 `protobuf:"varint,6,opt,name=accepted,proto3" json:"accepted,omitempty"`                                // messages; of each sender at most one in two seconds
+	Failed                 uint32                 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`                                    // the same, for messages that failed in the service
+	AckP90Ms               uint32                 `protobuf:"varint,8,opt,name=ack_p90_ms,json=ackP90Ms,proto3" json:"ack_p90_ms,omitempty"`              // from a publish to its acknowledgement; 0: there was none
+	AgeP90Ms               uint32                 `protobuf:"varint,9,opt,name=age_p90_ms,json=ageP90Ms,proto3" json:"age_p90_ms,omitempty"`              // from a message's entry into the log to its delivery; 0: there was none
+	Symptoms               []string               `protobuf:"bytes,10,rep,name=symptoms,proto3" json:"symptoms,omitempty"`                                // values of experience.Symptom
+	ReportAgeMs            uint32                 `protobuf:"varint,11,opt,name=report_age_ms,json=reportAgeMs,proto3" json:"report_age_ms,omitempty"`    // set by the core node
+	Edge                   string                 `protobuf:"bytes,12,opt,name=edge,proto3" json:"edge,omitempty"`                                        // the edge's name, set by the core node; empty: 0.5.0 or older
+	Region                 string                 `protobuf:"bytes,13,opt,name=region,proto3" json:"region,omitempty"`                                    // the same, for its region
+	Entering               *Turnout               `protobuf:"bytes,14,opt,name=entering,proto3" json:"entering,omitempty"`                                // unset: 0.5.0 or older
+	Speaking               *Turnout               `protobuf:"bytes,15,opt,name=speaking,proto3" json:"speaking,omitempty"`                                // the same
+	LargestSender          string                 `protobuf:"bytes,16,opt,name=largest_sender,json=largestSender,proto3" json:"largest_sender,omitempty"` // the user who has sent the most bytes, which the edge has relayed to core
+	LargestSenderBytesPerS uint64                 `protobuf:"varint,17,opt,name=largest_sender_bytes_per_s,json=largestSenderBytesPerS,proto3" json:"largest_sender_bytes_per_s,omitempty"`
+	SentBytesPerS          uint64                 `protobuf:"varint,18,opt,name=sent_bytes_per_s,json=sentBytesPerS,proto3" json:"sent_bytes_per_s,omitempty"` // of all users
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *Experience) Reset() {
@@ -653,6 +660,116 @@ func (x *Experience) GetReportAgeMs() uint32 {
 	return 0
 }
 
+func (x *Experience) GetEdge() string {
+	if x != nil {
+		return x.Edge
+	}
+	return ""
+}
+
+func (x *Experience) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Experience) GetEntering() *Turnout {
+	if x != nil {
+		return x.Entering
+	}
+	return nil
+}
+
+func (x *Experience) GetSpeaking() *Turnout {
+	if x != nil {
+		return x.Speaking
+	}
+	return nil
+}
+
+func (x *Experience) GetLargestSender() string {
+	if x != nil {
+		return x.LargestSender
+	}
+	return ""
+}
+
+func (x *Experience) GetLargestSenderBytesPerS() uint64 {
+	if x != nil {
+		return x.LargestSenderBytesPerS
+	}
+	return 0
+}
+
+func (x *Experience) GetSentBytesPerS() uint64 {
+	if x != nil {
+		return x.SentBytesPerS
+	}
+	return 0
+}
+
+// A Turnout counts the people who have lately tried to enter, or to speak.
+type Turnout struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tried         uint32                 `protobuf:"varint,1,opt,name=tried,proto3" json:"tried,omitempty"`
+	Failed        uint32                 `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`  // of those, the ones who have not succeeded since
+	Refusal       string                 `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"` // what most of them were told
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Turnout) Reset() {
+	*x = Turnout{}
+	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Turnout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Turnout) ProtoMessage() {}
+
+func (x *Turnout) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Turnout.ProtoReflect.Descriptor instead.
+func (*Turnout) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Turnout) GetTried() uint32 {
+	if x != nil {
+		return x.Tried
+	}
+	return 0
+}
+
+func (x *Turnout) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *Turnout) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 // LatencyBucket counts the publishes that took more than from_ms and at most to_ms. Both are the same in the last bucket.
 type LatencyBucket struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -665,7 +782,7 @@ type LatencyBucket struct {
 
 func (x *LatencyBucket) Reset() {
 	*x = LatencyBucket{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +794,7 @@ func (x *LatencyBucket) String() string {
 func (*LatencyBucket) ProtoMessage() {}
 
 func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +807,7 @@ func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatencyBucket.ProtoReflect.Descriptor instead.
 func (*LatencyBucket) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LatencyBucket) GetFromMs() float64 {
@@ -723,7 +840,7 @@ type ActivityKept struct {
 
 func (x *ActivityKept) Reset() {
 	*x = ActivityKept{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +852,7 @@ func (x *ActivityKept) String() string {
 func (*ActivityKept) ProtoMessage() {}
 
 func (x *ActivityKept) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +865,7 @@ func (x *ActivityKept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityKept.ProtoReflect.Descriptor instead.
 func (*ActivityKept) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ActivityKept) GetUsersLost() uint32 {
@@ -766,7 +883,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +895,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +908,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{11}
 }
 
 type NodeActivity struct {
@@ -805,7 +922,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +934,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +947,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodeActivity) GetEdges() []*EdgeActivity {
@@ -865,7 +982,7 @@ type RoomActivity struct {
 
 func (x *RoomActivity) Reset() {
 	*x = RoomActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[12]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +994,7 @@ func (x *RoomActivity) String() string {
 func (*RoomActivity) ProtoMessage() {}
 
 func (x *RoomActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[12]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1007,7 @@ func (x *RoomActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomActivity.ProtoReflect.Descriptor instead.
 func (*RoomActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RoomActivity) GetRoom() string {
@@ -963,7 +1080,7 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\aversion\x18R \x01(\tR\aversion\x12:\n" +
 	"\n" +
 	"experience\x18S \x01(\v2\x1a.barrage.rpc.v1.ExperienceR\n" +
-	"experience\"\xb4\x02\n" +
+	"experience\"\xd6\x04\n" +
 	"\n" +
 	"Experience\x12\x14\n" +
 	"\x05users\x18\x01 \x01(\rR\x05users\x12\x18\n" +
@@ -979,7 +1096,18 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"age_p90_ms\x18\t \x01(\rR\bageP90Ms\x12\x1a\n" +
 	"\bsymptoms\x18\n" +
 	" \x03(\tR\bsymptoms\x12\"\n" +
-	"\rreport_age_ms\x18\v \x01(\rR\vreportAgeMs\"S\n" +
+	"\rreport_age_ms\x18\v \x01(\rR\vreportAgeMs\x12\x12\n" +
+	"\x04edge\x18\f \x01(\tR\x04edge\x12\x16\n" +
+	"\x06region\x18\r \x01(\tR\x06region\x123\n" +
+	"\bentering\x18\x0e \x01(\v2\x17.barrage.rpc.v1.TurnoutR\bentering\x123\n" +
+	"\bspeaking\x18\x0f \x01(\v2\x17.barrage.rpc.v1.TurnoutR\bspeaking\x12%\n" +
+	"\x0elargest_sender\x18\x10 \x01(\tR\rlargestSender\x12:\n" +
+	"\x1alargest_sender_bytes_per_s\x18\x11 \x01(\x04R\x16largestSenderBytesPerS\x12'\n" +
+	"\x10sent_bytes_per_s\x18\x12 \x01(\x04R\rsentBytesPerS\"Q\n" +
+	"\aTurnout\x12\x14\n" +
+	"\x05tried\x18\x01 \x01(\rR\x05tried\x12\x16\n" +
+	"\x06failed\x18\x02 \x01(\rR\x06failed\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\tR\arefusal\"S\n" +
 	"\rLatencyBucket\x12\x17\n" +
 	"\afrom_ms\x18\x01 \x01(\x01R\x06fromMs\x12\x13\n" +
 	"\x05to_ms\x18\x02 \x01(\x01R\x04toMs\x12\x14\n" +
@@ -1015,7 +1143,7 @@ func file_protocol_rpc_activity_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_activity_proto_rawDescData
 }
 
-var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_protocol_rpc_activity_proto_goTypes = []any{
 	(*ProblemReport)(nil),   // 0: barrage.rpc.v1.ProblemReport
 	(*Guard)(nil),           // 1: barrage.rpc.v1.Guard
@@ -1025,40 +1153,43 @@ var file_protocol_rpc_activity_proto_goTypes = []any{
 	(*Forecasts)(nil),       // 5: barrage.rpc.v1.Forecasts
 	(*EdgeActivity)(nil),    // 6: barrage.rpc.v1.EdgeActivity
 	(*Experience)(nil),      // 7: barrage.rpc.v1.Experience
-	(*LatencyBucket)(nil),   // 8: barrage.rpc.v1.LatencyBucket
-	(*ActivityKept)(nil),    // 9: barrage.rpc.v1.ActivityKept
-	(*ActivityRequest)(nil), // 10: barrage.rpc.v1.ActivityRequest
-	(*NodeActivity)(nil),    // 11: barrage.rpc.v1.NodeActivity
-	(*RoomActivity)(nil),    // 12: barrage.rpc.v1.RoomActivity
-	nil,                     // 13: barrage.rpc.v1.KnownProblems.ExperiencesEntry
+	(*Turnout)(nil),         // 8: barrage.rpc.v1.Turnout
+	(*LatencyBucket)(nil),   // 9: barrage.rpc.v1.LatencyBucket
+	(*ActivityKept)(nil),    // 10: barrage.rpc.v1.ActivityKept
+	(*ActivityRequest)(nil), // 11: barrage.rpc.v1.ActivityRequest
+	(*NodeActivity)(nil),    // 12: barrage.rpc.v1.NodeActivity
+	(*RoomActivity)(nil),    // 13: barrage.rpc.v1.RoomActivity
+	nil,                     // 14: barrage.rpc.v1.KnownProblems.ExperiencesEntry
 }
 var file_protocol_rpc_activity_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ProblemReport.problems:type_name -> barrage.rpc.v1.Problem
 	1,  // 1: barrage.rpc.v1.ProblemReport.guards:type_name -> barrage.rpc.v1.Guard
 	2,  // 2: barrage.rpc.v1.KnownProblems.own:type_name -> barrage.rpc.v1.Problem
 	0,  // 3: barrage.rpc.v1.KnownProblems.reports:type_name -> barrage.rpc.v1.ProblemReport
-	13, // 4: barrage.rpc.v1.KnownProblems.experiences:type_name -> barrage.rpc.v1.KnownProblems.ExperiencesEntry
+	14, // 4: barrage.rpc.v1.KnownProblems.experiences:type_name -> barrage.rpc.v1.KnownProblems.ExperiencesEntry
 	4,  // 5: barrage.rpc.v1.Forecasts.forecasts:type_name -> barrage.rpc.v1.Forecast
-	8,  // 6: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
+	9,  // 6: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
 	7,  // 7: barrage.rpc.v1.EdgeActivity.experience:type_name -> barrage.rpc.v1.Experience
-	6,  // 8: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
-	12, // 9: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
-	7,  // 10: barrage.rpc.v1.KnownProblems.ExperiencesEntry.value:type_name -> barrage.rpc.v1.Experience
-	6,  // 11: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
-	10, // 12: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
-	4,  // 13: barrage.rpc.v1.Activity.ReportForecast:input_type -> barrage.rpc.v1.Forecast
-	10, // 14: barrage.rpc.v1.Activity.ReadForecasts:input_type -> barrage.rpc.v1.ActivityRequest
-	0,  // 15: barrage.rpc.v1.Activity.ReportProblems:input_type -> barrage.rpc.v1.ProblemReport
-	9,  // 16: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
-	11, // 17: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
-	9,  // 18: barrage.rpc.v1.Activity.ReportForecast:output_type -> barrage.rpc.v1.ActivityKept
-	5,  // 19: barrage.rpc.v1.Activity.ReadForecasts:output_type -> barrage.rpc.v1.Forecasts
-	9,  // 20: barrage.rpc.v1.Activity.ReportProblems:output_type -> barrage.rpc.v1.ActivityKept
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	8,  // 8: barrage.rpc.v1.Experience.entering:type_name -> barrage.rpc.v1.Turnout
+	8,  // 9: barrage.rpc.v1.Experience.speaking:type_name -> barrage.rpc.v1.Turnout
+	6,  // 10: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
+	13, // 11: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
+	7,  // 12: barrage.rpc.v1.KnownProblems.ExperiencesEntry.value:type_name -> barrage.rpc.v1.Experience
+	6,  // 13: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
+	11, // 14: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
+	4,  // 15: barrage.rpc.v1.Activity.ReportForecast:input_type -> barrage.rpc.v1.Forecast
+	11, // 16: barrage.rpc.v1.Activity.ReadForecasts:input_type -> barrage.rpc.v1.ActivityRequest
+	0,  // 17: barrage.rpc.v1.Activity.ReportProblems:input_type -> barrage.rpc.v1.ProblemReport
+	10, // 18: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
+	12, // 19: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
+	10, // 20: barrage.rpc.v1.Activity.ReportForecast:output_type -> barrage.rpc.v1.ActivityKept
+	5,  // 21: barrage.rpc.v1.Activity.ReadForecasts:output_type -> barrage.rpc.v1.Forecasts
+	10, // 22: barrage.rpc.v1.Activity.ReportProblems:output_type -> barrage.rpc.v1.ActivityKept
+	18, // [18:23] is the sub-list for method output_type
+	13, // [13:18] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_activity_proto_init() }
@@ -1072,7 +1203,7 @@ func file_protocol_rpc_activity_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_activity_proto_rawDesc), len(file_protocol_rpc_activity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
