@@ -49,6 +49,7 @@
 //	recovery  replacing a shard that has lost its quorum
 //	directory the leaders and replicas of the shards that this node does not have
 //	task      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
+//	traffic   whether the leaders respond to what this node forwards
 //	health    whether this node can serve edges
 //	tracks    reads of tracks: their scheduler slots at the store, and their indexes in memory
 //	tracing   the spans of traced messages

@@ -156,7 +156,7 @@ func TestNodeThatCannotConnectToLeaderIsNotReady(t *testing.T) {
 	c.attach(n, 1, 1).publish("lobby", "ann", "k", "hello")
 	await.True(t, "the node says why it is not ready", func() bool {
 		err := n.Ready()
-		return err != nil && strings.Contains(err.Error(), "cannot connect to the shard's leader")
+		return err != nil && strings.Contains(err.Error(), "requests to the shard's leader get no response")
 	})
 	block(false)
 	c.ready(n)

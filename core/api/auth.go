@@ -66,6 +66,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Peer_Relay_FullMethodName:   {pki.Core},
 	rpc.Peer_Head_FullMethodName:    {pki.Core},
 	rpc.Peer_Propose_FullMethodName: {pki.Core},
+	rpc.Peer_Try_FullMethodName:     {pki.Core},
 	rpc.Peer_Join_FullMethodName:    {pki.Core},
 	rpc.Peer_Status_FullMethodName:  {pki.Core},
 	rpc.Peer_Clock_FullMethodName:   {pki.Core},

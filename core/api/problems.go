@@ -35,15 +35,22 @@ func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.Kno
 	}
 }
 
-// slowPeers reports the core nodes that this one finds slow.
+// slowPeers reports the core nodes that this one finds slow, by their own fault or because of the load.
 func (s *Server) slowPeers() (reports []*rpc.ProblemReport) {
-	causes := s.node.SlowPeers()
+	found := map[string]*rpc.Problem{}
+	for _, id := range s.node.BusyLeaders() {
+		found[id] = problem.CoreOverloaded.Because("it is slow since it leads, as the node before it was, so the leaders stay")
+	}
+	for id, cause := range s.node.SlowPeers() {
+		found[id] = problem.CoreNodeSlow.Because("%s", cause)
+	}
+
 	for _, peer := range s.shards.State().GetNodes() {
-		if cause, isSlow := causes[peer.GetId()]; isSlow && !peer.GetRemoved() {
+		if item := found[peer.GetId()]; item != nil && !peer.GetRemoved() {
 			reports = append(reports, &rpc.ProblemReport{
 				Source:   problem.CoreNodeSource + peer.GetId(),
 				Region:   peer.GetRegion(),
-				Problems: []*rpc.Problem{problem.CoreNodeSlow.Because("%s", cause)},
+				Problems: []*rpc.Problem{item},
 			})
 		}
 	}

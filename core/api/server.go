@@ -32,11 +32,13 @@ import (
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/recovery"
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/replica/election"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/core/tracing"
 	"github.com/barrage-im/barrage/core/tracks"
+	"github.com/barrage-im/barrage/core/traffic"
 	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
@@ -61,6 +63,8 @@ type Config struct {
 	AddressFile string
 	// Clock is the one that the replicas use.
 	Clock replica.Clock
+	// Heartbeat is theirs too.
+	Heartbeat time.Duration
 	// LevelAfter is how long every node must have understood a new level before the cluster uses it.
 	LevelAfter time.Duration
 	// LevelPinnedBy returns the reason why the cluster must not use a new level yet, or "" if it may. nil: it always
@@ -95,6 +99,7 @@ type Server struct {
 	port      *port.Port
 	peers     *peers.Pool
 	directory *directory.Directory
+	traffic   *traffic.Monitor
 	control   *peers.Control
 	tracing   *tracing.Recorder
 	lanes     *lane.Router
@@ -146,7 +151,8 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
 	s.peers = peers.NewPool(s.shards, cfg.Credentials, s.port.Dial, log, ownCluster...)
 	s.directory = directory.New(s.shards, s.peers)
-	s.control = peers.NewControl(s.shards, s.peers)
+	s.traffic = traffic.NewMonitor(s.ctx, traffic.Config{Limit: election.WaitLimit(cfg.Heartbeat), Try: s.tryNode, IsMember: s.peers.IsMember})
+	s.control = peers.NewControl(s.shards, s.peers, s.traffic)
 	if s.tracing, err = tracing.Start(s.shards, s.peers, log, reg); err != nil {
 		s.cancel()
 		return nil, err
@@ -167,8 +173,10 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		},
 	}, s.shards, s.peers, s.control, log)
 
-	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.directory, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
-	s.health = health.NewMonitor(s.shards, s.directory, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
+	s.lanes = lane.NewRouter(s.ctx, lane.Config{
+		Node: cfg.Self.GetId(), Shards: s.directory, Conn: s.peers.Conn, Traffic: s.traffic, SubmitTraced: s.tracing.Submit,
+	}, log, reg)
+	s.health = health.NewMonitor(s.shards, s.directory, s.peers, s.traffic, s.members.NotJoined, log)
 	s.startup = &health.Startup{Shards: s.shards, Peers: s.peers, Joined: func() bool { return s.members.Joined() && s.health.Ready() == nil }}
 	s.feeds = feed.NewServer(s.ctx, feed.Config{
 		Directory: s.directory, Conn: s.peers.Conn, History: s.historyAnywhere,
@@ -288,6 +296,7 @@ func (s *Server) Close() {
 	s.source.Wait()
 	s.wg.Wait()
 	s.lanes.Wait()
+	s.traffic.Wait()
 	s.feeds.Wait()
 	s.events.Wait()
 	s.health.Wait()
@@ -301,6 +310,7 @@ func (s *Server) Replicas(cfg replica.Config) replica.Config {
 	cfg.Codec = shards.NewCodec
 	cfg.LeaderPriority = s.shards.LeaderPriority
 	cfg.AddressOf = s.recordedAddress
+	cfg.Waits = s.traffic.Review
 	cfg.Applied = s.applied
 	cfg.Restored = s.restored
 	cfg.Opened = s.opened

@@ -4,7 +4,6 @@
 package directory
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,14 +90,6 @@ func (d *Directory) Current(shard *replica.Shard, member string) bool {
 	defer d.mu.RUnlock()
 	n := d.nodes[member]
 	return n != nil && n.reports[shard.ID()].GetServes() && !n.reports[shard.ID()].GetTroubled()
-}
-
-// Leads reports whether the node at an address leads any room shard.
-func (d *Directory) Leads(address string) bool {
-	return slices.ContainsFunc(rpc.RoomShards(d.shards.State()), func(shard uint32) bool {
-		_, leader, _ := d.Leader(shard)
-		return leader == address
-	})
 }
 
 // Open returns this node's replica of a room shard if it serves or leads, or nil.

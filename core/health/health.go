@@ -19,18 +19,19 @@ import (
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/core/traffic"
 	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A Monitor knows whether this node is of use to edges.
 type Monitor struct {
-	shards     *shards.Set
-	directory  *directory.Directory
-	peers      *peers.Pool
-	relayFails func(address string) bool
-	notJoined  func() error
-	log        *slog.Logger
+	shards    *shards.Set
+	directory *directory.Directory
+	peers     *peers.Pool
+	traffic   *traffic.Monitor
+	notJoined func() error
+	log       *slog.Logger
 
 	wg       sync.WaitGroup
 	removed  atomic.Bool // the other nodes have removed this one from the cluster
@@ -38,10 +39,9 @@ type Monitor struct {
 	checking atomic.Bool // checkRemoved is running
 }
 
-// NewMonitor returns a monitor. relayFails reports whether commands cannot be sent to the node at an address.
-// notJoined returns the reason why this node is not a member of its cluster, or nil.
-func NewMonitor(set *shards.Set, dir *directory.Directory, pool *peers.Pool, relayFails func(address string) bool, notJoined func() error, log *slog.Logger) *Monitor {
-	return &Monitor{shards: set, directory: dir, peers: pool, relayFails: relayFails, notJoined: notJoined, log: log}
+// NewMonitor returns a monitor. notJoined returns the reason why this node is not a member of its cluster, or nil.
+func NewMonitor(set *shards.Set, dir *directory.Directory, pool *peers.Pool, forwarded *traffic.Monitor, notJoined func() error, log *slog.Logger) *Monitor {
+	return &Monitor{shards: set, directory: dir, peers: pool, traffic: forwarded, notJoined: notJoined, log: log}
 }
 
 // Wait waits for the calls that Check has started.
@@ -58,7 +58,7 @@ var (
 	// ErrNoLeader is replica.ErrNoLeader for a shard whose requests this node only forwards.
 	ErrNoLeader = errors.New("this node has no replica of the shard, and reaches no leader of it")
 	// ErrNoRelay means that the link to the leader is broken, or that the leader has just died.
-	ErrNoRelay = errors.New("this node cannot connect to the shard's leader")
+	ErrNoRelay = errors.New("this node's requests to the shard's leader get no response")
 )
 
 // Ready returns the reason why this node cannot serve edges, or nil if it can.

@@ -78,7 +78,7 @@ func (m *Monitor) problem(shard uint32) error {
 	case !hasLeader:
 		return ErrNoLeader
 	}
-	if m.relayFails(address) {
+	if m.traffic.Fails(address, shard) {
 		return ErrNoRelay
 	}
 	return nil

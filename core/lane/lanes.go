@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/core/traffic"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -33,6 +35,8 @@ type pendingProposal struct {
 	count             int    // the number of commands
 	cost              int    // the bytes that it takes from the budget
 	via               *relay // nil: submitted on this node
+
+	path *traffic.Path // of a relayed proposal
 }
 
 // lane is the state of a lane in one stream.
@@ -55,6 +59,8 @@ type lanes struct {
 	swept time.Time     // when idle lanes last expired
 	bytes int           // cost of pending proposals and of responses in out; <= limit, unless it is a single proposal
 	freed chan struct{} // capacity 1: bytes has decreased
+
+	closed bool // the stream has ended, although its reader may still be in propose
 }
 
 func newLanes(r *Router, forward bool, limit int) *lanes {
@@ -93,7 +99,7 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 
 	l.mu.Lock()
 	ln := l.laneLocked(key)
-	if p.GetGeneration() <= ln.closedGeneration {
+	if l.closed || p.GetGeneration() <= ln.closedGeneration {
 		// The edge sent this proposal before it learned of a reset. It sends the commands again in the next generation.
 		l.mu.Unlock()
 		return nil
@@ -111,7 +117,11 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		return nil
 	}
 
-	ln.pending = append(ln.pending, pendingProposal{generation: p.GetGeneration(), first: p.GetFirst(), count: count, cost: cost, via: via})
+	pending := pendingProposal{generation: p.GetGeneration(), first: p.GetFirst(), count: count, cost: cost, via: via}
+	if via != nil {
+		pending.path = l.router.cfg.Traffic.Begin(via.address, key.shard)
+	}
+	ln.pending = append(ln.pending, pending)
 	l.bytes += cost
 	l.mu.Unlock()
 
@@ -310,6 +320,9 @@ func (l *lanes) respond(key laneKey, r *rpc.ProposalResults) {
 		return
 	}
 
+	for _, proposal := range ln.pending[:answered] {
+		proposal.path.Answered()
+	}
 	ln.pending = slices.Delete(ln.pending, 0, answered)
 	l.out.put(response{edge: key.edge, results: r, cost: cost})
 }
@@ -345,12 +358,25 @@ func (l *lanes) resetLocked(key laneKey, ln *lane, generation uint64, code proto
 func (l *lanes) closeGenerationLocked(ln *lane, generation uint64) {
 	n := 0
 	for n < len(ln.pending) && ln.pending[n].generation <= generation {
-		l.bytes -= ln.pending[n].cost
+		proposal := ln.pending[n]
+		proposal.path.Abandoned(proposal.via != nil && proposal.via.unreachable.Load())
+		l.bytes -= proposal.cost
 		n++
 	}
 	ln.pending = slices.Delete(ln.pending, 0, n)
 	ln.closedGeneration = generation
 	signal(l.freed)
+}
+
+// close gives up the pending proposals of a stream that has ended.
+func (l *lanes) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.closed = true
+	for _, ln := range l.byKey {
+		l.closeGenerationLocked(ln, math.MaxUint64)
+	}
 }
 
 // allShards makes resetVia look at the lanes of every shard.
@@ -379,6 +405,14 @@ func (l *lanes) relayReset(key laneKey, r *rpc.LaneReset) {
 	ln := l.byKey[key]
 	if ln == nil || len(ln.pending) == 0 || ln.pending[0].via == nil || ln.pending[0].generation > r.GetGeneration() {
 		return // the reset is from an older stream
+	}
+
+	// A refusal is a response too.
+	for i, proposal := range ln.pending {
+		if proposal.generation <= r.GetGeneration() {
+			proposal.path.Answered()
+			ln.pending[i].path = nil
+		}
 	}
 	l.resetLocked(key, ln, r.GetGeneration(), protocol.Code(r.GetCode()), time.Duration(r.GetRetryAfterMs())*time.Millisecond)
 }

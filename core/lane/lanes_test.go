@@ -19,7 +19,6 @@ type levelOne struct{}
 
 func (levelOne) Open(uint32) *replica.Shard                  { return &replica.Shard{} }
 func (levelOne) Leader(uint32) (id, address string, ok bool) { return "", "", false }
-func (levelOne) Leads(string) bool                           { return false }
 
 func testRouter(t *testing.T) *Router {
 	return NewRouter(t.Context(), Config{Shards: levelOne{}}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())

@@ -20,7 +20,7 @@ type relay struct {
 	wake    chan struct{} // capacity 1: queue is not empty
 	freed   chan struct{} // capacity 1: queuedBytes has decreased
 
-	failing atomic.Bool // the last attempt to open a stream has failed
+	unreachable atomic.Bool // the last attempt to open a stream has failed
 
 	mu          sync.Mutex // guards the fields below
 	queue       []relayed
@@ -116,31 +116,20 @@ func (l *relay) mergeLocked(r relayed) bool {
 // run opens a stream whenever there are proposals, until ctx ends.
 func (l *relay) run(ctx context.Context) {
 	for {
-		// A failing relay retries on a timer. Edges leave a node whose relay fails, so no new proposal would wake it.
-		var retry <-chan time.Time
-		wasFailing := l.failing.Load()
-		if wasFailing {
-			retry = time.After(resetWaitMax)
-		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.wake:
-		case <-retry:
-			// A node that no longer leads any shard needs no relay, so stop retrying.
-			if !l.router.cfg.Shards.Leads(l.address) {
-				l.failing.Store(false)
-				continue
-			}
 		}
 
+		wasUnreachable := l.unreachable.Load()
 		err := l.stream(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 
 		// Repeated failures to connect are reported only once.
-		if !wasFailing || !l.failing.Load() {
+		if !wasUnreachable || !l.unreachable.Load() {
 			l.router.log.Warn("relay to another node ended", "node", l.address, "error", err)
 			l.router.metrics.relayBreaks.Inc()
 		}
@@ -166,7 +155,7 @@ func (l *relay) stream(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := rpc.NewPeerClient(conn).Relay(ctx)
-	l.failing.Store(err != nil)
+	l.unreachable.Store(err != nil)
 	if err != nil {
 		return err
 	}

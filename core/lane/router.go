@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/traffic"
 	"github.com/barrage-im/barrage/protocol/cluster/demand"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -28,8 +29,6 @@ type Shards interface {
 	// Open returns this node's replica of a room shard, or nil if it has none that is of use.
 	Open(shard uint32) *replica.Shard
 	Leader(shard uint32) (id, address string, ok bool)
-	// Leads reports whether the node at an address leads a shard.
-	Leads(address string) bool
 }
 
 // Config is what a Router needs.
@@ -38,6 +37,8 @@ type Config struct {
 	Shards Shards
 	// Conn returns the connection to another node.
 	Conn func(address string) (*grpc.ClientConn, error)
+	// Traffic is told about each proposal that is relayed.
+	Traffic *traffic.Monitor
 	// SubmitTraced submits a proposal that has traced messages.
 	SubmitTraced func(shard *replica.Shard, edge uint64, p *rpc.Proposal, done replica.Done)
 }
@@ -98,6 +99,8 @@ func (r *Router) Attach(e *Edge, incarnation uint64) error {
 
 // Detach removes an edge, unless a newer one has replaced it.
 func (r *Router) Detach(e *Edge) {
+	e.lanes.close()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.edges[e.incarnation] == e {
@@ -131,14 +134,6 @@ func (r *Router) Edges() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.edges)
-}
-
-// RelayFails reports whether the last attempt to open a relay to the node at an address has failed.
-func (r *Router) RelayFails(address string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	via := r.relays[address]
-	return via != nil && via.failing.Load()
 }
 
 // ResetStale resets the lanes whose proposals were sent to a node that is no longer the shard's leader. It does not

@@ -14,14 +14,21 @@ import (
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/core/traffic"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// formerLeaderGrace is how long a node may take to respond after another one has become the leader.
+const formerLeaderGrace = time.Second
+
+var errLeaderReplaced = status.Error(codes.Unavailable, "the leader of control was replaced before it responded")
+
 // Control proposes commands to the control shard.
 type Control struct {
-	shards *shards.Set
-	peers  *Pool
+	shards  *shards.Set
+	peers   *Pool
+	traffic *traffic.Monitor
 
 	// registering keeps a node from registering while the cluster's level is being raised, because the node may not support
 	// the new level. ProposeHere holds the read lock while a node's record is pending. BlockRegistration takes the write lock.
@@ -29,7 +36,9 @@ type Control struct {
 }
 
 // NewControl returns a Control that reaches the leader through pool.
-func NewControl(set *shards.Set, pool *Pool) *Control { return &Control{shards: set, peers: pool} }
+func NewControl(set *shards.Set, pool *Pool, forwarded *traffic.Monitor) *Control {
+	return &Control{shards: set, peers: pool, traffic: forwarded}
+}
 
 // Change calls Propose for a gRPC handler. It returns no error: an unknown outcome becomes a result with the code
 // Unavailable, and a command that control has refused keeps its own code.
@@ -91,12 +100,57 @@ func (c *Control) proposeOnce(ctx context.Context, shard *replica.Shard, cmd *rp
 	case !ok || id == c.shards.Self().GetId():
 		return &rpc.ControlResult{Code: uint32(protocol.NoLeader)}, nil
 	}
+	return c.forward(ctx, shard, address, cmd)
+}
 
+// forward sends a command to the leader at an address. It does not wait for a leader that has been replaced, because the
+// connection to that one may hang for longer than the caller waits.
+func (c *Control) forward(ctx context.Context, shard *replica.Shard, address string, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	conn, err := c.peers.Conn(address)
 	if err != nil {
 		return nil, err
 	}
-	return rpc.NewPeerClient(conn).Propose(ctx, cmd)
+
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watcher.Go(func() {
+		awaitOtherLeader(ctx, shard, address)
+		cancel(errLeaderReplaced)
+	})
+
+	path := c.traffic.Begin(address, shards.ControlID)
+	result, err := rpc.NewPeerClient(conn).Propose(ctx, cmd)
+	if err == nil {
+		path.Answered()
+		return result, nil
+	}
+
+	path.Abandoned(false)
+	if errors.Is(context.Cause(ctx), errLeaderReplaced) {
+		return nil, errLeaderReplaced
+	}
+	return nil, err
+}
+
+// awaitOtherLeader returns when ctx ends, or formerLeaderGrace after a node at another address has become the leader.
+func awaitOtherLeader(ctx context.Context, shard *replica.Shard, address string) {
+	var graceEnds <-chan time.Time
+	for {
+		leaderChanged := shard.LeaderChanges()
+		if _, current, known := shard.Leader(); known && current != address && graceEnds == nil {
+			graceEnds = time.After(formerLeaderGrace)
+		}
+
+		select {
+		case <-leaderChanged:
+		case <-graceEnds:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // ProposeHere submits a command to this node's replica of control, and waits for the result. If this node is not the

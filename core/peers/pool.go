@@ -73,6 +73,9 @@ func (p *Pool) Conn(address string) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
+// IsMember reports whether a member of the cluster is recorded at an address.
+func (p *Pool) IsMember(address string) bool { return ownerOf(p.shards.State(), address) != "" }
+
 // Prune closes the connections to nodes that are not in the control state, and those whose address has changed hands.
 func (p *Pool) Prune(state *rpc.ControlState) {
 	p.mu.Lock()

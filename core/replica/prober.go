@@ -47,6 +47,13 @@ func (n *Node) SlowPeers() map[string]string {
 	return n.prober.detector.SlowPeers(time.Now())
 }
 
+// BusyLeaders returns the IDs of the nodes that are slow because of the load that they lead, as any other node would be.
+func (n *Node) BusyLeaders() []string {
+	n.prober.mu.Lock()
+	defer n.prober.mu.Unlock()
+	return n.prober.detector.Busy(time.Now())
+}
+
 // LooksSlow reports whether this node finds itself slow, even if that is not confirmed yet.
 func (n *Node) LooksSlow() bool { return n.prober.standing(n.cfg.Node) >= election.Suspected }
 
@@ -99,6 +106,7 @@ func (p *prober) evaluate(ctx context.Context, now time.Time) {
 	n := p.node
 	peers := map[string]Peer{}
 	unfit := n.disk.stopped.Load()
+	leaders := map[uint32]string{}
 	var voterSets [][]string
 
 	// While a node changes its address, shards may disagree about it. The lowest one decides.
@@ -109,6 +117,7 @@ func (p *prober) evaluate(ctx context.Context, now time.Time) {
 			continue
 		}
 		unfit = unfit || s.unfitToLead(now)
+		leaders[s.id], _, _ = s.Leader()
 
 		var ids []string
 		for _, voter := range voters {
@@ -124,7 +133,11 @@ func (p *prober) evaluate(ctx context.Context, now time.Time) {
 	slices.SortFunc(voterSets, slices.Compare)
 	voterSets = slices.CompactFunc(voterSets, slices.Equal)
 
+	waits := p.gatherWaits(peers, now)
+
 	p.mu.Lock()
+	p.detector.RecordWaits(waits, now)
+	p.detector.RecordLeaders(leaders, now)
 	report := p.detector.Evaluate(voterSets, unfit, now)
 	p.mu.Unlock()
 	encoded, _ := json.Marshal(report) // it has only finite numbers and strings
@@ -134,6 +147,31 @@ func (p *prober) evaluate(ctx context.Context, now time.Time) {
 	for _, s := range n.Shards() {
 		s.replaceSlowLeader(now)
 	}
+}
+
+// gatherWaits calls Config.Waits, and translates between IDs and addresses.
+func (p *prober) gatherWaits(peers map[string]Peer, now time.Time) map[string]time.Duration {
+	if p.node.cfg.Waits == nil {
+		return nil
+	}
+
+	p.mu.Lock()
+	doubtedIDs := p.detector.Doubted(now)
+	p.mu.Unlock()
+
+	var doubted []string
+	for _, id := range doubtedIDs {
+		if peer, votes := peers[id]; votes {
+			doubted = append(doubted, peer.Address)
+		}
+	}
+
+	byAddress := p.node.cfg.Waits(doubted)
+	byID := map[string]time.Duration{}
+	for id, peer := range peers {
+		byID[id] = byAddress[peer.Address]
+	}
+	return byID
 }
 
 // setTargets starts and stops the goroutines that probe the peers.

@@ -60,3 +60,19 @@ func (s *Shard) shouldWaitForFasterCandidate(candidate string, now time.Time) bo
 	_, replaceable := s.node.prober.replacement(s, candidate)
 	return replaceable && now.Sub(s.raft.LastContact()) < takeOverBeats*s.node.cfg.Heartbeat
 }
+
+// CommitEmptyEntries waits until each shard that this node leads has committed a new entry, or has another leader. Its
+// only error is that of ctx.
+func (n *Node) CommitEmptyEntries(ctx context.Context) error {
+	barriers := map[*Shard]raft.Future{}
+	for _, s := range n.Shards() {
+		if s.leading.Load() {
+			barriers[s] = s.raft.Barrier(n.cfg.WriteTimeout)
+		}
+	}
+
+	for s, barrier := range barriers {
+		_ = s.await(ctx, barrier) // a leader that has stepped down keeps nobody waiting
+	}
+	return ctx.Err()
+}

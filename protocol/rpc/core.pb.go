@@ -5737,6 +5737,51 @@ func (*RelayResponse_Results) isRelayResponse_Frame() {}
 
 func (*RelayResponse_Reset_) isRelayResponse_Frame() {}
 
+// A Trial shows whether a node could be used as a leader.
+type Trial struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Padding       []byte                 `protobuf:"bytes,1,opt,name=padding,proto3" json:"padding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trial) Reset() {
+	*x = Trial{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trial) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trial) ProtoMessage() {}
+
+func (x *Trial) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trial.ProtoReflect.Descriptor instead.
+func (*Trial) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *Trial) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
+}
+
 type JoinRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -5748,7 +5793,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5760,7 +5805,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5773,7 +5818,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{75}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -5810,7 +5855,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +5867,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +5880,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -5883,7 +5928,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5895,7 +5940,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5908,7 +5953,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -5938,7 +5983,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5950,7 +5995,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5963,7 +6008,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -6015,7 +6060,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[79]
+	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6027,7 +6072,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[79]
+	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6040,7 +6085,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{79}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
 }
 
 type ShardStatus struct {
@@ -6072,7 +6117,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[80]
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6129,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[80]
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6142,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -6268,7 +6313,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6280,7 +6325,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6293,7 +6338,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -6435,7 +6480,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6447,7 +6492,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6460,7 +6505,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -6507,7 +6552,7 @@ type RelayStatusRequest struct {
 
 func (x *RelayStatusRequest) Reset() {
 	*x = RelayStatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6519,7 +6564,7 @@ func (x *RelayStatusRequest) String() string {
 func (*RelayStatusRequest) ProtoMessage() {}
 
 func (x *RelayStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6532,7 +6577,7 @@ func (x *RelayStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayStatusRequest.ProtoReflect.Descriptor instead.
 func (*RelayStatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RelayStatusRequest) GetNode() string {
@@ -6554,7 +6599,7 @@ type RelayedStatus struct {
 
 func (x *RelayedStatus) Reset() {
 	*x = RelayedStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6566,7 +6611,7 @@ func (x *RelayedStatus) String() string {
 func (*RelayedStatus) ProtoMessage() {}
 
 func (x *RelayedStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6579,7 +6624,7 @@ func (x *RelayedStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayedStatus.ProtoReflect.Descriptor instead.
 func (*RelayedStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RelayedStatus) GetStatus() *NodeStatus {
@@ -6613,7 +6658,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6625,7 +6670,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6638,7 +6683,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -6666,7 +6711,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6678,7 +6723,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6691,7 +6736,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -6743,7 +6788,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6755,7 +6800,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6768,7 +6813,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -6915,7 +6960,7 @@ type PlanQuery struct {
 
 func (x *PlanQuery) Reset() {
 	*x = PlanQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6927,7 +6972,7 @@ func (x *PlanQuery) String() string {
 func (*PlanQuery) ProtoMessage() {}
 
 func (x *PlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6940,7 +6985,7 @@ func (x *PlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanQuery.ProtoReflect.Descriptor instead.
 func (*PlanQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PlanQuery) GetBefore() *ControlState {
@@ -6966,7 +7011,7 @@ type PolicyVersionsRequest struct {
 
 func (x *PolicyVersionsRequest) Reset() {
 	*x = PolicyVersionsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6978,7 +7023,7 @@ func (x *PolicyVersionsRequest) String() string {
 func (*PolicyVersionsRequest) ProtoMessage() {}
 
 func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6991,7 +7036,7 @@ func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersionsRequest.ProtoReflect.Descriptor instead.
 func (*PolicyVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PolicyVersionsRequest) GetVersion() uint64 {
@@ -7011,7 +7056,7 @@ type PolicyVersions struct {
 
 func (x *PolicyVersions) Reset() {
 	*x = PolicyVersions{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7068,7 @@ func (x *PolicyVersions) String() string {
 func (*PolicyVersions) ProtoMessage() {}
 
 func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7081,7 @@ func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersions.ProtoReflect.Descriptor instead.
 func (*PolicyVersions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PolicyVersions) GetVersions() []*PolicyVersion {
@@ -7063,7 +7108,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7075,7 +7120,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7088,7 +7133,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -7116,7 +7161,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[92]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7128,7 +7173,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[92]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7141,7 +7186,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{92}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -7174,7 +7219,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[93]
+	mi := &file_protocol_rpc_core_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7186,7 +7231,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[93]
+	mi := &file_protocol_rpc_core_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7199,7 +7244,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{93}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -7661,7 +7706,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04edge\x18\x01 \x01(\x06R\x04edge\x12;\n" +
 	"\aresults\x18\x02 \x01(\v2\x1f.barrage.rpc.v1.ProposalResultsH\x00R\aresults\x121\n" +
 	"\x05reset\x18\x03 \x01(\v2\x19.barrage.rpc.v1.LaneResetH\x00R\x05resetB\a\n" +
-	"\x05frame\"r\n" +
+	"\x05frame\"!\n" +
+	"\x05Trial\x12\x18\n" +
+	"\apadding\x18\x01 \x01(\fR\apadding\"r\n" +
 	"\vJoinRequest\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x1a\n" +
 	"\bdisplace\x18\x02 \x03(\tR\bdisplace\x12\x1d\n" +
@@ -7816,11 +7863,12 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\tReadTrack\x12\x1c.barrage.rpc.v1.TrackRequest\x1a\x19.barrage.rpc.v1.TrackPage\x12S\n" +
 	"\n" +
 	"DeleteRoom\x12!.barrage.rpc.v1.DeleteRoomRequest\x1a\".barrage.rpc.v1.DeleteRoomResponse\x12P\n" +
-	"\tEraseUser\x12 .barrage.rpc.v1.EraseUserRequest\x1a!.barrage.rpc.v1.EraseUserResponse2\xfa\v\n" +
+	"\tEraseUser\x12 .barrage.rpc.v1.EraseUserRequest\x1a!.barrage.rpc.v1.EraseUserResponse2\xaf\f\n" +
 	"\x04Peer\x12H\n" +
 	"\x05Relay\x12\x1c.barrage.rpc.v1.RelayRequest\x1a\x1d.barrage.rpc.v1.RelayResponse(\x010\x01\x12A\n" +
 	"\x04Head\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1c.barrage.rpc.v1.HeadResponse\x12H\n" +
-	"\aPropose\x12\x1e.barrage.rpc.v1.ControlCommand\x1a\x1d.barrage.rpc.v1.ControlResult\x12A\n" +
+	"\aPropose\x12\x1e.barrage.rpc.v1.ControlCommand\x1a\x1d.barrage.rpc.v1.ControlResult\x123\n" +
+	"\x03Try\x12\x15.barrage.rpc.v1.Trial\x1a\x15.barrage.rpc.v1.Trial\x12A\n" +
 	"\x04Join\x12\x1b.barrage.rpc.v1.JoinRequest\x1a\x1c.barrage.rpc.v1.JoinResponse\x12C\n" +
 	"\x06Status\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12M\n" +
 	"\vRelayStatus\x12\".barrage.rpc.v1.RelayStatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12D\n" +
@@ -7902,7 +7950,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TrackRequest)(nil),          // 0: barrage.rpc.v1.TrackRequest
 	(*TrackPage)(nil),             // 1: barrage.rpc.v1.TrackPage
@@ -7979,115 +8027,116 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*ClockResponse)(nil),         // 72: barrage.rpc.v1.ClockResponse
 	(*RelayRequest)(nil),          // 73: barrage.rpc.v1.RelayRequest
 	(*RelayResponse)(nil),         // 74: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 75: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 76: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 77: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 78: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 79: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 80: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 81: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 82: barrage.rpc.v1.ClusterStatusResponse
-	(*RelayStatusRequest)(nil),    // 83: barrage.rpc.v1.RelayStatusRequest
-	(*RelayedStatus)(nil),         // 84: barrage.rpc.v1.RelayedStatus
-	(*TransferLeaderRequest)(nil), // 85: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 86: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 87: barrage.rpc.v1.RoomDetail
-	(*PlanQuery)(nil),             // 88: barrage.rpc.v1.PlanQuery
-	(*PolicyVersionsRequest)(nil), // 89: barrage.rpc.v1.PolicyVersionsRequest
-	(*PolicyVersions)(nil),        // 90: barrage.rpc.v1.PolicyVersions
-	(*ListRoomsResponse)(nil),     // 91: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 92: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 93: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 94: barrage.rpc.v1.Sanction
-	(*wire.Message)(nil),          // 95: barrage.v1.Message
-	(*RoomSettings)(nil),          // 96: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 97: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 98: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 99: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 100: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 101: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 102: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 103: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 104: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 105: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 106: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 107: barrage.rpc.v1.UserPresence
-	(*wire.Denied)(nil),           // 108: barrage.v1.Denied
-	(*EraseName)(nil),             // 109: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 110: barrage.rpc.v1.BackupRequest
-	(*PolicyEffect)(nil),          // 111: barrage.rpc.v1.PolicyEffect
-	(*Node)(nil),                  // 112: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 113: barrage.rpc.v1.PutFilter
-	(*KnownProblems)(nil),         // 114: barrage.rpc.v1.KnownProblems
-	(*PolicyVersion)(nil),         // 115: barrage.rpc.v1.PolicyVersion
-	(*ControlResult)(nil),         // 116: barrage.rpc.v1.ControlResult
-	(*AuditRecord)(nil),           // 117: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 118: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 119: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 120: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 121: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 122: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 123: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 124: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 125: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 126: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 127: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 128: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 129: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 130: barrage.rpc.v1.RemoveAnnouncement
-	(*ChangeMachine)(nil),         // 131: barrage.rpc.v1.ChangeMachine
-	(*RemoveFilter)(nil),          // 132: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 133: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 134: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 135: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 136: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 137: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 138: barrage.rpc.v1.PutDrill
-	(*DrillReport)(nil),           // 139: barrage.rpc.v1.DrillReport
-	(*LevelDecision)(nil),         // 140: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 141: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 142: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 143: barrage.rpc.v1.Policies
-	(*PolicyPlan)(nil),            // 144: barrage.rpc.v1.PolicyPlan
-	(*Announcements)(nil),         // 145: barrage.rpc.v1.Announcements
-	(*DrillRecords)(nil),          // 146: barrage.rpc.v1.DrillRecords
+	(*Trial)(nil),                 // 75: barrage.rpc.v1.Trial
+	(*JoinRequest)(nil),           // 76: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 77: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 78: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 79: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 80: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 81: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 82: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 83: barrage.rpc.v1.ClusterStatusResponse
+	(*RelayStatusRequest)(nil),    // 84: barrage.rpc.v1.RelayStatusRequest
+	(*RelayedStatus)(nil),         // 85: barrage.rpc.v1.RelayedStatus
+	(*TransferLeaderRequest)(nil), // 86: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 87: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 88: barrage.rpc.v1.RoomDetail
+	(*PlanQuery)(nil),             // 89: barrage.rpc.v1.PlanQuery
+	(*PolicyVersionsRequest)(nil), // 90: barrage.rpc.v1.PolicyVersionsRequest
+	(*PolicyVersions)(nil),        // 91: barrage.rpc.v1.PolicyVersions
+	(*ListRoomsResponse)(nil),     // 92: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 93: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 94: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 95: barrage.rpc.v1.Sanction
+	(*wire.Message)(nil),          // 96: barrage.v1.Message
+	(*RoomSettings)(nil),          // 97: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 98: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 99: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 100: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 101: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 102: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 103: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 104: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 105: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 106: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 107: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 108: barrage.rpc.v1.UserPresence
+	(*wire.Denied)(nil),           // 109: barrage.v1.Denied
+	(*EraseName)(nil),             // 110: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 111: barrage.rpc.v1.BackupRequest
+	(*PolicyEffect)(nil),          // 112: barrage.rpc.v1.PolicyEffect
+	(*Node)(nil),                  // 113: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 114: barrage.rpc.v1.PutFilter
+	(*KnownProblems)(nil),         // 115: barrage.rpc.v1.KnownProblems
+	(*PolicyVersion)(nil),         // 116: barrage.rpc.v1.PolicyVersion
+	(*ControlResult)(nil),         // 117: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 118: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 119: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 120: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 121: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 122: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 123: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 124: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 125: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 126: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 127: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 128: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 129: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 130: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 131: barrage.rpc.v1.RemoveAnnouncement
+	(*ChangeMachine)(nil),         // 132: barrage.rpc.v1.ChangeMachine
+	(*RemoveFilter)(nil),          // 133: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 134: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 135: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 136: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 137: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 138: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 139: barrage.rpc.v1.PutDrill
+	(*DrillReport)(nil),           // 140: barrage.rpc.v1.DrillReport
+	(*LevelDecision)(nil),         // 141: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 142: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 143: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 144: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 145: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 146: barrage.rpc.v1.Announcements
+	(*DrillRecords)(nil),          // 147: barrage.rpc.v1.DrillRecords
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	94,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
-	95,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
-	94,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	95,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
+	96,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
+	95,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	3,   // 3: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	96,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	97,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	5,   // 5: barrage.rpc.v1.SettingsResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	3,   // 6: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	97,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	98,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	3,   // 8: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	98,  // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	99,  // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	10,  // 10: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	12,  // 11: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	15,  // 12: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	94,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
+	95,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
 	17,  // 14: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	19,  // 15: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	99,  // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	100, // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	32,  // 17: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	25,  // 18: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
 	37,  // 19: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
 	35,  // 20: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 21: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	100, // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	101, // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	101, // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	102, // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	30,  // 24: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	29,  // 25: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	28,  // 26: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	27,  // 27: barrage.rpc.v1.AttachResponse.drain_quota:type_name -> barrage.rpc.v1.DrainQuota
 	38,  // 28: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	31,  // 29: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	102, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	103, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
 	33,  // 31: barrage.rpc.v1.Proposal.offers:type_name -> barrage.rpc.v1.RoomOffers
-	103, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	104, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
 	34,  // 33: barrage.rpc.v1.ProposalResults.shares:type_name -> barrage.rpc.v1.RoomShare
-	100, // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	101, // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
 	38,  // 35: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
 	30,  // 36: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
 	40,  // 37: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
@@ -8100,66 +8149,66 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	49,  // 44: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
 	50,  // 45: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
 	52,  // 46: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	104, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	98,  // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	105, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	105, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	99,  // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	106, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 50: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	96,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	106, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	94,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	94,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	97,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	107, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	95,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	95,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
 	48,  // 55: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	107, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	107, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	104, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	98,  // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	105, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	108, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	108, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	105, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	99,  // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	106, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 61: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	96,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	106, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	97,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	107, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
 	51,  // 64: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
-	108, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
-	94,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	109, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
+	95,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 67: barrage.rpc.v1.HistoryPage.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
-	109, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	107, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	94,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	110, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	108, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	95,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 71: barrage.rpc.v1.MembersResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	65,  // 72: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
-	86,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
-	86,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
+	87,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
+	87,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
 	13,  // 75: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
 	67,  // 76: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	110, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
-	88,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
-	87,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	111, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	89,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
+	88,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
 	15,  // 80: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
 	3,   // 81: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
-	111, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	112, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
 	38,  // 83: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	32,  // 84: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	35,  // 85: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 86: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	112, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	100, // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	103, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	113, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	112, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	80,  // 92: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	114, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
-	100, // 94: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	81,  // 95: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	84,  // 96: barrage.rpc.v1.ClusterStatusResponse.relayed:type_name -> barrage.rpc.v1.RelayedStatus
-	81,  // 97: barrage.rpc.v1.RelayedStatus.status:type_name -> barrage.rpc.v1.NodeStatus
-	112, // 98: barrage.rpc.v1.RelayedStatus.caller:type_name -> barrage.rpc.v1.Node
-	112, // 99: barrage.rpc.v1.RelayedStatus.via:type_name -> barrage.rpc.v1.Node
-	104, // 100: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	100, // 101: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
-	100, // 102: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
-	115, // 103: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
-	116, // 104: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
-	87,  // 105: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	117, // 106: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	113, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	101, // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	104, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	114, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	113, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	81,  // 92: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	115, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
+	101, // 94: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	82,  // 95: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	85,  // 96: barrage.rpc.v1.ClusterStatusResponse.relayed:type_name -> barrage.rpc.v1.RelayedStatus
+	82,  // 97: barrage.rpc.v1.RelayedStatus.status:type_name -> barrage.rpc.v1.NodeStatus
+	113, // 98: barrage.rpc.v1.RelayedStatus.caller:type_name -> barrage.rpc.v1.Node
+	113, // 99: barrage.rpc.v1.RelayedStatus.via:type_name -> barrage.rpc.v1.Node
+	105, // 100: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	101, // 101: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
+	101, // 102: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
+	116, // 103: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
+	117, // 104: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
+	88,  // 105: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	118, // 106: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
 	24,  // 107: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
 	39,  // 108: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
 	53,  // 109: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
@@ -8170,8 +8219,8 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	18,  // 114: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
 	9,   // 115: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
 	13,  // 116: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	118, // 117: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	119, // 118: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	119, // 117: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	120, // 118: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
 	2,   // 119: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
 	2,   // 120: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
 	2,   // 121: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
@@ -8180,148 +8229,150 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	57,  // 124: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
 	73,  // 125: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
 	62,  // 126: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	120, // 127: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	75,  // 128: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	79,  // 129: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	83,  // 130: barrage.rpc.v1.Peer.RelayStatus:input_type -> barrage.rpc.v1.RelayStatusRequest
-	71,  // 131: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	119, // 132: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	58,  // 133: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	16,  // 134: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	21,  // 135: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	9,   // 136: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	69,  // 137: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	121, // 138: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	122, // 139: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	123, // 140: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	124, // 141: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	79,  // 142: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	39,  // 143: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	66,  // 144: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	66,  // 145: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	79,  // 146: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	79,  // 147: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	125, // 148: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	85,  // 149: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	86,  // 150: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	62,  // 151: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	53,  // 152: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	60,  // 153: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	79,  // 154: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	126, // 155: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	126, // 156: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	89,  // 157: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
-	127, // 158: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	128, // 159: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	79,  // 160: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	129, // 161: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	130, // 162: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	92,  // 163: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	119, // 164: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	62,  // 165: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	2,   // 166: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 167: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 168: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	118, // 169: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	57,  // 170: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	55,  // 171: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	78,  // 172: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	131, // 173: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
-	132, // 174: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	133, // 175: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	134, // 176: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	135, // 177: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	136, // 178: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	137, // 179: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	138, // 180: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	139, // 181: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
-	79,  // 182: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
-	140, // 183: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	79,  // 184: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	21,  // 185: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	69,  // 186: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	26,  // 187: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	44,  // 188: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	54,  // 189: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 190: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	63,  // 191: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	23,  // 192: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	16,  // 193: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	20,  // 194: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	11,  // 195: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	14,  // 196: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	116, // 197: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	77,  // 198: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 199: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 200: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	8,   // 201: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 202: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	56,  // 203: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	59,  // 204: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	74,  // 205: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	63,  // 206: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	116, // 207: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	76,  // 208: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	81,  // 209: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	81,  // 210: barrage.rpc.v1.Peer.RelayStatus:output_type -> barrage.rpc.v1.NodeStatus
-	72,  // 211: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	103, // 212: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	103, // 213: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	16,  // 214: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 215: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	11,  // 216: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	70,  // 217: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	141, // 218: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	103, // 219: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	141, // 220: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	141, // 221: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	64,  // 222: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	44,  // 223: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	68,  // 224: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	142, // 225: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	82,  // 226: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	81,  // 227: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	116, // 228: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	116, // 229: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	91,  // 230: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	87,  // 231: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	54,  // 232: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 233: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	143, // 234: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	116, // 235: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	144, // 236: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	90,  // 237: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
-	116, // 238: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	116, // 239: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	145, // 240: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	116, // 241: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	116, // 242: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 243: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	77,  // 244: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	98,  // 245: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	7,   // 246: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
-	4,   // 247: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 248: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	116, // 249: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	59,  // 250: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	56,  // 251: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	116, // 252: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	116, // 253: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
-	116, // 254: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	116, // 255: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	116, // 256: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	116, // 257: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	116, // 258: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	116, // 259: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	116, // 260: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	116, // 261: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
-	146, // 262: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
-	116, // 263: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	16,  // 264: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 265: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	70,  // 266: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	187, // [187:267] is the sub-list for method output_type
-	107, // [107:187] is the sub-list for method input_type
+	121, // 127: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	75,  // 128: barrage.rpc.v1.Peer.Try:input_type -> barrage.rpc.v1.Trial
+	76,  // 129: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	80,  // 130: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	84,  // 131: barrage.rpc.v1.Peer.RelayStatus:input_type -> barrage.rpc.v1.RelayStatusRequest
+	71,  // 132: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	120, // 133: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	58,  // 134: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	16,  // 135: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	21,  // 136: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	9,   // 137: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	69,  // 138: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	122, // 139: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	123, // 140: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	124, // 141: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	125, // 142: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	80,  // 143: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	39,  // 144: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	66,  // 145: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	66,  // 146: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	80,  // 147: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	80,  // 148: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	126, // 149: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	86,  // 150: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	87,  // 151: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	62,  // 152: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	53,  // 153: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 154: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	80,  // 155: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	127, // 156: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	127, // 157: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	90,  // 158: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
+	128, // 159: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	129, // 160: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	80,  // 161: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	130, // 162: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	131, // 163: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	93,  // 164: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	120, // 165: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	62,  // 166: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	2,   // 167: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 168: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 169: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	119, // 170: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	57,  // 171: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	55,  // 172: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	79,  // 173: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	132, // 174: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
+	133, // 175: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	134, // 176: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	135, // 177: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	136, // 178: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	137, // 179: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	138, // 180: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	139, // 181: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	140, // 182: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
+	80,  // 183: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
+	141, // 184: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	80,  // 185: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	21,  // 186: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	69,  // 187: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	26,  // 188: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	44,  // 189: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	54,  // 190: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 191: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	63,  // 192: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	23,  // 193: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	16,  // 194: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	20,  // 195: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	11,  // 196: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	14,  // 197: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	117, // 198: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	78,  // 199: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 200: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 201: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	8,   // 202: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 203: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	56,  // 204: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	59,  // 205: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	74,  // 206: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	63,  // 207: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	117, // 208: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	75,  // 209: barrage.rpc.v1.Peer.Try:output_type -> barrage.rpc.v1.Trial
+	77,  // 210: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	82,  // 211: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	82,  // 212: barrage.rpc.v1.Peer.RelayStatus:output_type -> barrage.rpc.v1.NodeStatus
+	72,  // 213: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	104, // 214: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	104, // 215: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	16,  // 216: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 217: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	11,  // 218: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	70,  // 219: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	142, // 220: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	104, // 221: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	142, // 222: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	142, // 223: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	64,  // 224: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	44,  // 225: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	68,  // 226: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	143, // 227: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	83,  // 228: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	82,  // 229: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	117, // 230: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	117, // 231: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	92,  // 232: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	88,  // 233: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	54,  // 234: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 235: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	144, // 236: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	117, // 237: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	145, // 238: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	91,  // 239: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	117, // 240: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	117, // 241: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	146, // 242: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	117, // 243: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	117, // 244: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	94,  // 245: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	78,  // 246: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	99,  // 247: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	7,   // 248: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
+	4,   // 249: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 250: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	117, // 251: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	59,  // 252: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	56,  // 253: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	117, // 254: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	117, // 255: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
+	117, // 256: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	117, // 257: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	117, // 258: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	117, // 259: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	117, // 260: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	117, // 261: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	117, // 262: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	117, // 263: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
+	147, // 264: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
+	117, // 265: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	16,  // 266: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 267: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	70,  // 268: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	188, // [188:269] is the sub-list for method output_type
+	107, // [107:188] is the sub-list for method input_type
 	107, // [107:107] is the sub-list for extension type_name
 	107, // [107:107] is the sub-list for extension extendee
 	0,   // [0:107] is the sub-list for field type_name
@@ -8376,20 +8427,20 @@ func file_protocol_rpc_core_proto_init() {
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[78].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[79].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[81].OneofWrappers = []any{}
 	file_protocol_rpc_core_proto_msgTypes[82].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[89].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[83].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[90].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   94,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

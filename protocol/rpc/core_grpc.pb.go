@@ -818,6 +818,7 @@ const (
 	Peer_Relay_FullMethodName           = "/barrage.rpc.v1.Peer/Relay"
 	Peer_Head_FullMethodName            = "/barrage.rpc.v1.Peer/Head"
 	Peer_Propose_FullMethodName         = "/barrage.rpc.v1.Peer/Propose"
+	Peer_Try_FullMethodName             = "/barrage.rpc.v1.Peer/Try"
 	Peer_Join_FullMethodName            = "/barrage.rpc.v1.Peer/Join"
 	Peer_Status_FullMethodName          = "/barrage.rpc.v1.Peer/Status"
 	Peer_RelayStatus_FullMethodName     = "/barrage.rpc.v1.Peer/RelayStatus"
@@ -850,6 +851,8 @@ type PeerClient interface {
 	Head(ctx context.Context, in *HeadRequest, opts ...grpc.CallOption) (*HeadResponse, error)
 	// Propose forwards control commands to the control shard's leader.
 	Propose(ctx context.Context, in *ControlCommand, opts ...grpc.CallOption) (*ControlResult, error)
+	// Try returns its request once each shard that the node leads has committed an entry.
+	Try(ctx context.Context, in *Trial, opts ...grpc.CallOption) (*Trial, error)
 	// Join adds the caller to every shard (as a voter or not). Only the leader
 	// of control answers; others name it.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
@@ -925,6 +928,16 @@ func (c *peerClient) Propose(ctx context.Context, in *ControlCommand, opts ...gr
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
 	err := c.cc.Invoke(ctx, Peer_Propose_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) Try(ctx context.Context, in *Trial, opts ...grpc.CallOption) (*Trial, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Trial)
+	err := c.cc.Invoke(ctx, Peer_Try_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1144,6 +1157,8 @@ type PeerServer interface {
 	Head(context.Context, *HeadRequest) (*HeadResponse, error)
 	// Propose forwards control commands to the control shard's leader.
 	Propose(context.Context, *ControlCommand) (*ControlResult, error)
+	// Try returns its request once each shard that the node leads has committed an entry.
+	Try(context.Context, *Trial) (*Trial, error)
 	// Join adds the caller to every shard (as a voter or not). Only the leader
 	// of control answers; others name it.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
@@ -1200,6 +1215,9 @@ func (UnimplementedPeerServer) Head(context.Context, *HeadRequest) (*HeadRespons
 }
 func (UnimplementedPeerServer) Propose(context.Context, *ControlCommand) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method Propose not implemented")
+}
+func (UnimplementedPeerServer) Try(context.Context, *Trial) (*Trial, error) {
+	return nil, status.Error(codes.Unimplemented, "method Try not implemented")
 }
 func (UnimplementedPeerServer) Join(context.Context, *JoinRequest) (*JoinResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Join not implemented")
@@ -1315,6 +1333,24 @@ func _Peer_Propose_Handler(srv interface{}, ctx context.Context, dec func(interf
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServer).Propose(ctx, req.(*ControlCommand))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_Try_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Trial)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).Try(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_Try_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).Try(ctx, req.(*Trial))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1632,6 +1668,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Propose",
 			Handler:    _Peer_Propose_Handler,
+		},
+		{
+			MethodName: "Try",
+			Handler:    _Peer_Try_Handler,
 		},
 		{
 			MethodName: "Join",

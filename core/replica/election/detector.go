@@ -40,7 +40,7 @@ const (
 	OnProbation
 	// Suspected nodes have just begun to look slow.
 	Suspected
-	// Slow nodes lose their leaders.
+	// Slow nodes lose their leaders. That includes those that cannot be used at all.
 	Slow
 )
 
@@ -50,10 +50,13 @@ type Detector struct {
 	self   string
 	beat   time.Duration
 	writes writeMeter
-	nodes  map[string]*history // self, and the peers that have reported
+	nodes  map[string]*history // self, and the peers that have reported or were found unusable
 	latest measurements        // of the last call to Evaluate
 
 	probations map[string]*probation // of all in nodes, and of those that were lately
+
+	leaders   map[uint32]string    // by shard
+	takeOvers map[string]*takeOver // by the successor's ID
 }
 
 // history is what is known about one incarnation of a node.
@@ -67,6 +70,9 @@ type history struct {
 	cause          string
 }
 
+// isProbed is false for a peer that has never responded to a probe.
+func (h *history) isProbed() bool { return h.report.Incarnation != 0 }
+
 // NewDetector returns the detector of the node self. incarnation must differ at each start, and not be 0.
 func NewDetector(self string, incarnation uint64, beat time.Duration) *Detector {
 	return &Detector{
@@ -74,6 +80,7 @@ func NewDetector(self string, incarnation uint64, beat time.Duration) *Detector 
 		beat:       beat,
 		nodes:      map[string]*history{self: {report: Report{Incarnation: incarnation}}},
 		probations: map[string]*probation{self: {beat: beat}},
+		takeOvers:  map[string]*takeOver{},
 	}
 }
 
@@ -90,7 +97,7 @@ func (d *Detector) ProbeInterval() time.Duration {
 // RecordProbe notes that a probe to each peer was due. It is timed from then, so a wait for the CPU counts too.
 func (d *Detector) RecordProbe(due time.Time) {
 	for id, node := range d.nodes {
-		if id != d.self {
+		if id != d.self && node.isProbed() {
 			node.meter.add(due, windowBeats*d.beat)
 		}
 	}
@@ -107,16 +114,19 @@ func (d *Detector) RecordResponse(peer string, due time.Time, report *Report, no
 		}
 		node.report = *report
 		node.reported = now
-
-		if d.probations[peer] == nil {
-			d.probations[peer] = &probation{beat: d.beat}
-		}
-		d.probations[peer].recordReport(report.Incarnation, now)
+		d.probationOf(peer).recordReport(report.Incarnation, now)
 	}
 
 	if node != nil {
 		node.meter.answer(due, now)
 	}
+}
+
+func (d *Detector) probationOf(id string) *probation {
+	if d.probations[id] == nil {
+		d.probations[id] = &probation{beat: d.beat}
+	}
+	return d.probations[id]
 }
 
 // RecordWrite notes a write to one of this node's logs.
@@ -136,14 +146,33 @@ func (d *Detector) StopMeasuring(peer string) {
 func (d *Detector) Evaluate(voterSets [][]string, unfit bool, now time.Time) Report {
 	d.measure(unfit, now)
 
-	for id, node := range d.nodes {
-		cause := ""
-		for _, voters := range voterSets {
-			if cause == "" {
-				_, cause = d.latest.compare(id, voters)
+	slow := map[string]string{}
+	unusable := map[string]string{}
+	for _, voters := range voterSets {
+		for _, id := range voters {
+			if _, cause := d.latest.compare(id, voters); cause != "" {
+				slow[id] = cause
+			}
+			if cause := d.unusable(id, voters, now); cause != "" {
+				unusable[id] = cause
 			}
 		}
-		node.update(cause, d.probations[id], d.beat, now)
+	}
+	d.excuseLoad(slow, now)
+
+	// A node that accepts no connection may lead, and yet never have been probed.
+	for id := range unusable {
+		if d.nodes[id] == nil {
+			d.nodes[id] = &history{}
+		}
+	}
+
+	for id, node := range d.nodes {
+		if cause := unusable[id]; cause != "" {
+			node.update(cause, 0, d.probationOf(id), now) // the waits were its confirmation
+		} else {
+			node.update(slow[id], confirmBeats*d.beat, d.probationOf(id), now)
+		}
 	}
 
 	maps.DeleteFunc(d.probations, func(id string, p *probation) bool {
@@ -164,7 +193,7 @@ func (d *Detector) measure(unfit bool, now time.Time) {
 	// An operator who sets a longer heartbeat expects longer delays.
 	d.latest = measurements{reports: map[string]Report{}, incarnations: map[string]uint64{}, margin: max(minMargin, d.beat/10)}
 	for id, node := range d.nodes {
-		if id != d.self {
+		if id != d.self && node.isProbed() {
 			link := node.meter.link(d.latest.margin, now)
 			link.Incarnation = node.report.Incarnation
 			self.report.Links[id] = link
@@ -177,8 +206,8 @@ func (d *Detector) measure(unfit bool, now time.Time) {
 	}
 }
 
-// update records why the node looks slow now, or "" if it does not.
-func (h *history) update(cause string, probation *probation, beat time.Duration, now time.Time) {
+// update records why the node looks slow now, or "" if it does not. It counts as slow once that has lasted for confirmAfter.
+func (h *history) update(cause string, confirmAfter time.Duration, probation *probation, now time.Time) {
 	if cause == "" {
 		h.suspectedSince = time.Time{}
 		return
@@ -188,9 +217,9 @@ func (h *history) update(cause string, probation *probation, beat time.Duration,
 	}
 
 	switch {
-	case now.Sub(h.lastSlow) < recoverBeats*beat:
+	case now.Sub(h.lastSlow) < recoverBeats*probation.beat:
 		probation.continueFault(now)
-	case now.Sub(h.suspectedSince) >= confirmBeats*beat:
+	case now.Sub(h.suspectedSince) >= confirmAfter:
 		probation.beginFault(now)
 	default:
 		return
@@ -247,10 +276,13 @@ func (d *Detector) Replacement(g Group, leader string, priority Priority, now ti
 	// A drained node would give the shard straight back, and another slow one would lose it again.
 	voters := g.voterIDs()
 	faster, _ := d.latest.compare(leader, voters)
+	if d.unusable(leader, voters, now) != "" {
+		faster = voters
+	}
 	candidates := slices.DeleteFunc(fit, func(m Member) bool {
 		evenFaster, _ := d.latest.compare(m.ID, voters)
 		drained := priority.excludes(m.ID) && !priority.excludes(leader)
-		return !slices.Contains(faster, m.ID) || len(evenFaster) > 0 || drained
+		return !slices.Contains(faster, m.ID) || len(evenFaster) > 0 || d.unusable(m.ID, voters, now) != "" || drained
 	})
 	if len(candidates) == 0 {
 		return "", false

@@ -18,6 +18,9 @@ type fault struct {
 	partitioned     bool
 	old             bool // it does not support probes
 	unfit           bool
+	unusable        bool // it responds to no real request or trial
+	idle            bool // it forwards no real requests
+	isolated        bool // its own real requests and trials fail, whatever their target
 }
 
 type faults = map[string]fault
@@ -32,6 +35,9 @@ type simulation struct {
 	detectors map[string]*Detector
 	reports   map[string]*Report
 	inFlight  map[[2]string][]response // by prober and peer; they arrive in order, as with TCP
+
+	waitingSince map[[2]string]time.Time // by sender and target
+	leaderFault  fault                   // replaces the fault of whichever node leads, unless it is zero
 
 	leader string
 	moves  int
@@ -52,7 +58,9 @@ func simulate(voters string, seed uint64) *simulation {
 		reports:   map[string]*Report{},
 		inFlight:  map[[2]string][]response{},
 		leader:    "a",
-		blamed:    map[string]string{},
+
+		waitingSince: map[[2]string]time.Time{},
+		blamed:       map[string]string{},
 	}
 	for _, id := range s.group.voterIDs() {
 		s.restart(id)
@@ -69,6 +77,9 @@ func (s *simulation) run(duration time.Duration, faults faults) {
 	s.faults = faults
 	voters := s.group.voterIDs()
 	for range duration / simulationStep {
+		if s.leaderFault != (fault{}) {
+			s.faults = map[string]fault{s.leader: s.leaderFault}
+		}
 		s.now = s.now.Add(simulationStep)
 		for _, id := range voters {
 			s.probe(id, without(voters, id))
@@ -121,9 +132,32 @@ func (s *simulation) oneWay(from, to fault) time.Duration {
 	return delay
 }
 
+// waits does what package traffic does: a wait begins with a request or a trial, and lasts until the target responds.
+func (s *simulation) waits(id string, peers []string) map[string]time.Duration {
+	doubted := s.detectors[id].Doubted(s.now)
+	waits := map[string]time.Duration{}
+	for _, peer := range peers {
+		link := [2]string{id, peer}
+		_, isWaiting := s.waitingSince[link]
+		sends := peer == s.leader && !s.faults[id].idle || slices.Contains(doubted, peer)
+
+		switch {
+		case !s.faults[peer].unusable && !s.faults[id].isolated:
+			delete(s.waitingSince, link)
+		case isWaiting:
+			waits[peer] = s.now.Sub(s.waitingSince[link])
+		case sends:
+			s.waitingSince[link] = s.now
+		}
+	}
+	return waits
+}
+
 func (s *simulation) decide(id string, voters []string) {
 	detector := s.detectors[id]
 	detector.RecordWrite(2*ms+s.faults[id].write, s.now)
+	detector.RecordWaits(s.waits(id, without(voters, id)), s.now)
+	detector.RecordLeaders(map[uint32]string{1: s.leader}, s.now)
 	s.reports[id] = new(detector.Evaluate([][]string{voters}, s.faults[id].unfit, s.now))
 	maps.Copy(s.blamed, detector.SlowPeers(s.now))
 
@@ -177,6 +211,12 @@ func TestSimulatedFaults(t *testing.T) {
 		{"all links", "a b c", everywhere(lossyNode), 0, ""},
 		{"all CPUs", "a b c", everywhere(fault{cpuWait: 400 * ms}), 0, ""},
 		{"no fit quorum", "a b c", faults{"a": slowDiskNode, "c": {unfit: true}}, 0, "a"},
+		{"unusable", "a b c", faults{"a": {unusable: true}}, 1, "a"},
+		{"unusable, with one sender", "a b c", faults{"a": {unusable: true}, "c": {idle: true}}, 1, "a"},
+		{"unusable, with one sender of five", "a b c d e", faults{"a": {unusable: true}, "b": {idle: true}, "c": {idle: true}, "d": {idle: true}}, 1, "a"},
+		{"unusable, and no fit quorum", "a b c", faults{"a": {unusable: true}, "c": {unfit: true}}, 0, ""},
+		{"unusable follower", "a b c", faults{"b": {unusable: true}}, 0, ""},
+		{"follower that can use nobody", "a b c", faults{"b": {isolated: true}}, 0, ""},
 		{"two of five", "a b c d e", faults{"a": lossyNode, "b": slowDiskNode}, 1, "ab"},
 		{"two followers of five", "a b c d e", faults{"b": lossyNode, "c": lossyNode}, 0, "bc"},
 	} {
@@ -331,5 +371,91 @@ func TestDrainOverridesStanding(t *testing.T) {
 
 	if s.moves != 2 {
 		t.Errorf("got %d moves, want one away from a and one back", s.moves)
+	}
+}
+
+func TestUnusableLeaderIsReplacedWithoutProbes(t *testing.T) {
+	s := simulate("a b c", 1)
+
+	s.run(time.Minute, faults{"a": {unusable: true, old: true}})
+
+	if s.moves != 1 {
+		t.Errorf("got %d moves, want 1", s.moves)
+	}
+}
+
+func TestUnusableNodeGetsNoLeadersUntilItResponds(t *testing.T) {
+	s := simulate("a b c", 1)
+
+	s.run(20*time.Minute, faults{"a": {unusable: true}})
+
+	if s.moves != 1 {
+		t.Errorf("got %d moves, want 1", s.moves)
+	}
+	if got := s.timeToReturn(); (got - 20*time.Second).Abs() > 3*time.Second {
+		t.Errorf("the leader returned after %s, want about 20s", got)
+	}
+}
+
+func TestWaitForCrashedLeaderNeedsNoProbation(t *testing.T) {
+	s := simulate("a b c", 1)
+	s.run(15*time.Second, nil)
+	s.run(8*time.Second, faults{"a": {partitioned: true, unusable: true}})
+
+	// Probes reach the new process a moment before a trial does.
+	s.restart("a")
+	s.run(2*time.Second, faults{"a": {unusable: true}})
+
+	if got := s.timeToReturn(); got > 2*time.Second {
+		t.Errorf("the leader returned after %s, want at once", got)
+	}
+}
+
+func TestLeadersStayIfSlownessFollowsThem(t *testing.T) {
+	for seed := range uint64(5) {
+		s := simulate("a b c", seed)
+		s.run(15*time.Second, nil)
+
+		s.leaderFault = fault{cpuWait: 500 * ms}
+		s.run(5*time.Minute, nil)
+
+		if s.moves != 1 {
+			t.Errorf("seed %d: got %d moves, want only the one that shows the cause", seed, s.moves)
+		}
+		for id, detector := range s.detectors {
+			if got := detector.Busy(s.now); !slices.Equal(got, []string{s.leader}) {
+				t.Errorf("seed %d: %s finds %v busy, want the leader %s", seed, id, got, s.leader)
+			}
+			if got := detector.SlowPeers(s.now); len(got) > 0 {
+				t.Errorf("seed %d: %s blames %v, want nobody", seed, id, got)
+			}
+		}
+
+		s.leaderFault = fault{}
+		if got := s.timeToReturn(); got > 45*time.Second {
+			t.Errorf("seed %d: after the load, the leader returned after %s, want about 30s", seed, got)
+		}
+	}
+}
+
+func TestSecondFaultIsNotPutDownToLoad(t *testing.T) {
+	for name, tc := range map[string]struct {
+		first  time.Duration
+		second fault
+	}{
+		"later":          {first: 30 * time.Second, second: lossyNode},
+		"of the disk":    {first: 8 * time.Second, second: slowDiskNode},
+		"of all its use": {first: 8 * time.Second, second: fault{unusable: true}},
+	} {
+		s := simulate("a b c", 1)
+		s.run(15*time.Second, nil)
+		s.run(tc.first, faults{"a": lossyNode})
+		successor := s.leader
+
+		s.run(25*time.Second, faults{successor: tc.second})
+
+		if successor == "a" || s.leader == successor {
+			t.Errorf("%s: %s has succeeded a, and %s leads now; want two moves", name, successor, s.leader)
+		}
 	}
 }

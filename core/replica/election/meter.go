@@ -12,6 +12,9 @@ type Report struct {
 	Write       time.Duration   `json:"write"`      // a typical write to its logs
 	LastWrite   time.Duration   `json:"last_write"` // the mean of the newest ones
 	Links       map[string]Link `json:"links"`      // by the peer's ID
+
+	// Waits says for how long its real requests to a peer have had no response, by the peer's ID. Short waits are left out.
+	Waits map[string]time.Duration `json:"waits,omitempty"`
 }
 
 // A Link sums up the recent probes from one node to another.

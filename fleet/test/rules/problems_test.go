@@ -16,7 +16,8 @@ var onlyKubernetes = []problem.Kind{"controller-absent", "rollout-rejected", "ro
 
 // onlyStatus are the kinds that no metric shows.
 var onlyStatus = []problem.Kind{
-	problem.AddressUnreachable, problem.BackupsForked, problem.BackupsStopped, problem.EdgesDiffer, problem.PolicyNotEnforced, problem.ProxyNotTrusted,
+	problem.AddressUnreachable, problem.BackupsForked, problem.BackupsStopped, problem.CoreOverloaded,
+	problem.EdgesDiffer, problem.PolicyNotEnforced, problem.ProxyNotTrusted,
 }
 
 func TestEveryAlertHasAKindOfProblem(t *testing.T) {

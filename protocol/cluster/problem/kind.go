@@ -23,6 +23,7 @@ const (
 	ClocksDiffer             Kind = "clocks-differ"
 	CoreHasNoLeader          Kind = "core-has-no-leader"
 	CoreNodeSlow             Kind = "core-node-slow"
+	CoreOverloaded           Kind = "core-overloaded"
 	DiskNearlyFull           Kind = "disk-nearly-full"
 	DiskSlow                 Kind = "disk-slow"
 	EdgeOverloaded           Kind = "edge-overloaded"

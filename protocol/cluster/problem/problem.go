@@ -84,6 +84,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	st = survey.WithRelayed(st)
 	l.addNodes(st)
 	l.blameSlowNodes(st)
+	l.explainOverload(st)
 	l.confirmAddresses(st)
 	if st.GetState().GetCluster() != "" {
 		l.excuseFollowers(st)
