@@ -542,8 +542,6 @@ type Experience struct {
 	AgeP90Ms               uint32                 `protobuf:"varint,9,opt,name=age_p90_ms,json=ageP90Ms,proto3" json:"age_p90_ms,omitempty"`              // from a message's entry into the log to its delivery; 0: there was none
 	Symptoms               []string               `protobuf:"bytes,10,rep,name=symptoms,proto3" json:"symptoms,omitempty"`                                // values of experience.Symptom
 	ReportAgeMs            uint32                 `protobuf:"varint,11,opt,name=report_age_ms,json=reportAgeMs,proto3" json:"report_age_ms,omitempty"`    // set by the core node
-	Edge                   string                 `protobuf:"bytes,12,opt,name=edge,proto3" json:"edge,omitempty"`                                        // the edge's name, set by the core node; empty: 0.5.0 or older
-	Region                 string                 `protobuf:"bytes,13,opt,name=region,proto3" json:"region,omitempty"`                                    // the same, for its region
 	Entering               *Turnout               `protobuf:"bytes,14,opt,name=entering,proto3" json:"entering,omitempty"`                                // unset: 0.5.0 or older
 	Speaking               *Turnout               `protobuf:"bytes,15,opt,name=speaking,proto3" json:"speaking,omitempty"`                                // the same
 	LargestSender          string                 `protobuf:"bytes,16,opt,name=largest_sender,json=largestSender,proto3" json:"largest_sender,omitempty"` // the user who has sent the most bytes, which the edge has relayed to core
@@ -658,20 +656,6 @@ func (x *Experience) GetReportAgeMs() uint32 {
 		return x.ReportAgeMs
 	}
 	return 0
-}
-
-func (x *Experience) GetEdge() string {
-	if x != nil {
-		return x.Edge
-	}
-	return ""
-}
-
-func (x *Experience) GetRegion() string {
-	if x != nil {
-		return x.Region
-	}
-	return ""
 }
 
 func (x *Experience) GetEntering() *Turnout {
@@ -1080,7 +1064,7 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\aversion\x18R \x01(\tR\aversion\x12:\n" +
 	"\n" +
 	"experience\x18S \x01(\v2\x1a.barrage.rpc.v1.ExperienceR\n" +
-	"experience\"\xd6\x04\n" +
+	"experience\"\xaa\x04\n" +
 	"\n" +
 	"Experience\x12\x14\n" +
 	"\x05users\x18\x01 \x01(\rR\x05users\x12\x18\n" +
@@ -1096,9 +1080,7 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"age_p90_ms\x18\t \x01(\rR\bageP90Ms\x12\x1a\n" +
 	"\bsymptoms\x18\n" +
 	" \x03(\tR\bsymptoms\x12\"\n" +
-	"\rreport_age_ms\x18\v \x01(\rR\vreportAgeMs\x12\x12\n" +
-	"\x04edge\x18\f \x01(\tR\x04edge\x12\x16\n" +
-	"\x06region\x18\r \x01(\tR\x06region\x123\n" +
+	"\rreport_age_ms\x18\v \x01(\rR\vreportAgeMs\x123\n" +
 	"\bentering\x18\x0e \x01(\v2\x17.barrage.rpc.v1.TurnoutR\bentering\x123\n" +
 	"\bspeaking\x18\x0f \x01(\v2\x17.barrage.rpc.v1.TurnoutR\bspeaking\x12%\n" +
 	"\x0elargest_sender\x18\x10 \x01(\tR\rlargestSender\x12:\n" +

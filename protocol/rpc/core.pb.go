@@ -2632,6 +2632,7 @@ type Welcome struct {
 	BeatMs        uint32       `protobuf:"varint,5,opt,name=beat_ms,json=beatMs,proto3" json:"beat_ms,omitempty"`
 	Times         []*ShardTime `protobuf:"bytes,6,rep,name=times,proto3" json:"times,omitempty"` // of the shards whose time this node is sure of
 	Health        *Health      `protobuf:"bytes,7,opt,name=health,proto3" json:"health,omitempty"`
+	TooFewVoters  bool         `protobuf:"varint,8,opt,name=too_few_voters,json=tooFewVoters,proto3" json:"too_few_voters,omitempty"` // as in RoomUpdate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2713,6 +2714,13 @@ func (x *Welcome) GetHealth() *Health {
 		return x.Health
 	}
 	return nil
+}
+
+func (x *Welcome) GetTooFewVoters() bool {
+	if x != nil {
+		return x.TooFewVoters
+	}
+	return false
 }
 
 // ShardTime is the time of a shard: what its leader would write into its log now, or
@@ -3275,6 +3283,7 @@ type Subscribed struct {
 	CountsOnly        bool                   `protobuf:"varint,12,opt,name=counts_only,json=countsOnly,proto3" json:"counts_only,omitempty"`                     // as in RoomUpdate
 	Settings          *RoomSettings          `protobuf:"bytes,13,opt,name=settings,proto3" json:"settings,omitempty"`                                            // unset: none
 	Review            *wire.ReviewState      `protobuf:"bytes,14,opt,name=review,proto3" json:"review,omitempty"`                                                // unset: the queue is empty
+	TooFewVoters      bool                   `protobuf:"varint,15,opt,name=too_few_voters,json=tooFewVoters,proto3" json:"too_few_voters,omitempty"`             // as in RoomUpdate
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -3405,6 +3414,13 @@ func (x *Subscribed) GetReview() *wire.ReviewState {
 		return x.Review
 	}
 	return nil
+}
+
+func (x *Subscribed) GetTooFewVoters() bool {
+	if x != nil {
+		return x.TooFewVoters
+	}
+	return false
 }
 
 // ModerationChanges is one page of the changes of a room's moderation. The edge applies
@@ -3750,6 +3766,7 @@ type RoomUpdate struct {
 	Review            *wire.ReviewState      `protobuf:"bytes,13,opt,name=review,proto3" json:"review,omitempty"`                                                // set when it changed
 	RetainedFrom      uint64                 `protobuf:"varint,14,opt,name=retained_from,json=retainedFrom,proto3" json:"retained_from,omitempty"`               // as in Block; set when it changed without a new message
 	Denials           []*Denial              `protobuf:"bytes,15,rep,name=denials,proto3" json:"denials,omitempty"`
+	TooFewVoters      bool                   `protobuf:"varint,16,opt,name=too_few_voters,json=tooFewVoters,proto3" json:"too_few_voters,omitempty"` // the shard survives no loss. survive is "zone" then, because 0.5.0 knows no lower value
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -3887,6 +3904,13 @@ func (x *RoomUpdate) GetDenials() []*Denial {
 		return x.Denials
 	}
 	return nil
+}
+
+func (x *RoomUpdate) GetTooFewVoters() bool {
+	if x != nil {
+		return x.TooFewVoters
+	}
+	return false
 }
 
 // Denial is for the author of a held message that will not be published.
@@ -5012,7 +5036,8 @@ type ReplicaReport struct {
 	LeadsTerm     uint64                 `protobuf:"varint,4,opt,name=leads_term,json=leadsTerm,proto3" json:"leads_term,omitempty"` // 0: it does not lead
 	Level         uint32                 `protobuf:"varint,5,opt,name=level,proto3" json:"level,omitempty"`
 	Survive       string                 `protobuf:"bytes,6,opt,name=survive,proto3" json:"survive,omitempty"`
-	TimeMs        int64                  `protobuf:"varint,7,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // as in ShardTime; 0: the node is not sure of it
+	TimeMs        int64                  `protobuf:"varint,7,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                     // as in ShardTime; 0: the node is not sure of it
+	TooFewVoters  bool                   `protobuf:"varint,8,opt,name=too_few_voters,json=tooFewVoters,proto3" json:"too_few_voters,omitempty"` // as in RoomUpdate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5094,6 +5119,13 @@ func (x *ReplicaReport) GetTimeMs() int64 {
 		return x.TimeMs
 	}
 	return 0
+}
+
+func (x *ReplicaReport) GetTooFewVoters() bool {
+	if x != nil {
+		return x.TooFewVoters
+	}
+	return false
 }
 
 // ShardQuery is one shard's part of a request about many rooms.
@@ -5509,6 +5541,7 @@ func (x *BeginChecksumResponse) GetIndex() uint64 {
 
 type ClockRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Padding       []byte                 `protobuf:"bytes,1,opt,name=padding,proto3" json:"padding,omitempty"` // ignored; it makes the call test a link with large packets
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5541,6 +5574,13 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
 	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *ClockRequest) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
 }
 
 type ClockResponse struct {
@@ -6307,8 +6347,12 @@ type NodeStatus struct {
 	WriteMs        uint64         `protobuf:"varint,16,opt,name=write_ms,json=writeMs,proto3" json:"write_ms,omitempty"`                              // how long writes to the logs take now
 	DiskSpareBytes *uint64        `protobuf:"varint,55,opt,name=disk_spare_bytes,json=diskSpareBytes,proto3,oneof" json:"disk_spare_bytes,omitempty"` // what can be written before the disk is nearly full
 	KnownProblems  *KnownProblems `protobuf:"bytes,59,opt,name=known_problems,json=knownProblems,proto3" json:"known_problems,omitempty"`             // unset: 0.3.0 or older
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// 0.5.0 and older set none of the following.
+	WorkingEdges  []*Edge       `protobuf:"bytes,60,rep,name=working_edges,json=workingEdges,proto3" json:"working_edges,omitempty"` // attached to this node, and reporting, with or without a lease; without filters
+	SilentPeers   []*SilentPeer `protobuf:"bytes,61,rep,name=silent_peers,json=silentPeers,proto3" json:"silent_peers,omitempty"`
+	UptimeMs      uint64        `protobuf:"varint,62,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
@@ -6467,9 +6511,83 @@ func (x *NodeStatus) GetKnownProblems() *KnownProblems {
 	return nil
 }
 
+func (x *NodeStatus) GetWorkingEdges() []*Edge {
+	if x != nil {
+		return x.WorkingEdges
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetSilentPeers() []*SilentPeer {
+	if x != nil {
+		return x.SilentPeers
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetUptimeMs() uint64 {
+	if x != nil {
+		return x.UptimeMs
+	}
+	return 0
+}
+
+// A SilentPeer is a core node that has not responded to this one's last calls.
+type SilentPeer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	AnswersProbes bool                   `protobuf:"varint,2,opt,name=answers_probes,json=answersProbes,proto3" json:"answers_probes,omitempty"` // so it runs. Only the voters of a shard probe each other
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SilentPeer) Reset() {
+	*x = SilentPeer{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SilentPeer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SilentPeer) ProtoMessage() {}
+
+func (x *SilentPeer) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SilentPeer.ProtoReflect.Descriptor instead.
+func (*SilentPeer) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *SilentPeer) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SilentPeer) GetAnswersProbes() bool {
+	if x != nil {
+		return x.AnswersProbes
+	}
+	return false
+}
+
 type ClusterStatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         *ControlState          `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	State         *ControlState          `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"` // its edges include the working_edges of all nodes
 	Nodes         []*NodeStatus          `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"` // those that answered
 	Unreachable   []string               `protobuf:"bytes,3,rep,name=unreachable,proto3" json:"unreachable,omitempty"`
 	DrillLeftMs   *uint32                `protobuf:"varint,4,opt,name=drill_left_ms,json=drillLeftMs,proto3,oneof" json:"drill_left_ms,omitempty"` // until state.drill ends; 0: none runs; unset: an older node
@@ -6480,7 +6598,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6492,7 +6610,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6505,7 +6623,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -6552,7 +6670,7 @@ type RelayStatusRequest struct {
 
 func (x *RelayStatusRequest) Reset() {
 	*x = RelayStatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6564,7 +6682,7 @@ func (x *RelayStatusRequest) String() string {
 func (*RelayStatusRequest) ProtoMessage() {}
 
 func (x *RelayStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6577,7 +6695,7 @@ func (x *RelayStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayStatusRequest.ProtoReflect.Descriptor instead.
 func (*RelayStatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RelayStatusRequest) GetNode() string {
@@ -6599,7 +6717,7 @@ type RelayedStatus struct {
 
 func (x *RelayedStatus) Reset() {
 	*x = RelayedStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6611,7 +6729,7 @@ func (x *RelayedStatus) String() string {
 func (*RelayedStatus) ProtoMessage() {}
 
 func (x *RelayedStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6624,7 +6742,7 @@ func (x *RelayedStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayedStatus.ProtoReflect.Descriptor instead.
 func (*RelayedStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RelayedStatus) GetStatus() *NodeStatus {
@@ -6658,7 +6776,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6670,7 +6788,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6683,7 +6801,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -6711,7 +6829,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6723,7 +6841,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6736,7 +6854,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -6788,7 +6906,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6800,7 +6918,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6813,7 +6931,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -6960,7 +7078,7 @@ type PlanQuery struct {
 
 func (x *PlanQuery) Reset() {
 	*x = PlanQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6972,7 +7090,7 @@ func (x *PlanQuery) String() string {
 func (*PlanQuery) ProtoMessage() {}
 
 func (x *PlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6985,7 +7103,7 @@ func (x *PlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanQuery.ProtoReflect.Descriptor instead.
 func (*PlanQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PlanQuery) GetBefore() *ControlState {
@@ -7011,7 +7129,7 @@ type PolicyVersionsRequest struct {
 
 func (x *PolicyVersionsRequest) Reset() {
 	*x = PolicyVersionsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7141,7 @@ func (x *PolicyVersionsRequest) String() string {
 func (*PolicyVersionsRequest) ProtoMessage() {}
 
 func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7154,7 @@ func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersionsRequest.ProtoReflect.Descriptor instead.
 func (*PolicyVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PolicyVersionsRequest) GetVersion() uint64 {
@@ -7056,7 +7174,7 @@ type PolicyVersions struct {
 
 func (x *PolicyVersions) Reset() {
 	*x = PolicyVersions{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7068,7 +7186,7 @@ func (x *PolicyVersions) String() string {
 func (*PolicyVersions) ProtoMessage() {}
 
 func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7081,7 +7199,7 @@ func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersions.ProtoReflect.Descriptor instead.
 func (*PolicyVersions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PolicyVersions) GetVersions() []*PolicyVersion {
@@ -7108,7 +7226,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[92]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7120,7 +7238,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[92]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7133,7 +7251,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{92}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -7161,7 +7279,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[93]
+	mi := &file_protocol_rpc_core_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7173,7 +7291,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[93]
+	mi := &file_protocol_rpc_core_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7186,7 +7304,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{93}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -7219,7 +7337,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[94]
+	mi := &file_protocol_rpc_core_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7231,7 +7349,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[94]
+	mi := &file_protocol_rpc_core_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7244,7 +7362,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{94}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -7453,7 +7571,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12$\n" +
-	"\x0eretry_after_ms\x18\x04 \x01(\x04R\fretryAfterMs\"\xfd\x01\n" +
+	"\x0eretry_after_ms\x18\x04 \x01(\x04R\fretryAfterMs\"\xa3\x02\n" +
 	"\aWelcome\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x122\n" +
@@ -7461,7 +7579,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\asurvive\x18\x04 \x01(\tR\asurvive\x12\x17\n" +
 	"\abeat_ms\x18\x05 \x01(\rR\x06beatMs\x12/\n" +
 	"\x05times\x18\x06 \x03(\v2\x19.barrage.rpc.v1.ShardTimeR\x05times\x12.\n" +
-	"\x06health\x18\a \x01(\v2\x16.barrage.rpc.v1.HealthR\x06health\":\n" +
+	"\x06health\x18\a \x01(\v2\x16.barrage.rpc.v1.HealthR\x06health\x12$\n" +
+	"\x0etoo_few_voters\x18\b \x01(\bR\ftooFewVoters\":\n" +
 	"\tShardTime\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\xc5\x01\n" +
@@ -7496,7 +7615,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03gap\x18\x03 \x01(\v2\x17.barrage.rpc.v1.FeedGapH\x00R\x03gap\x124\n" +
 	"\x06update\x18\x04 \x01(\v2\x1a.barrage.rpc.v1.RoomUpdateH\x00R\x06update\x12.\n" +
 	"\x04gone\x18\x05 \x01(\v2\x18.barrage.rpc.v1.RoomGoneH\x00R\x04goneB\a\n" +
-	"\x05frame\"\xb1\x04\n" +
+	"\x05frame\"\xd7\x04\n" +
 	"\n" +
 	"Subscribed\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -7516,7 +7635,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\vcounts_only\x18\f \x01(\bR\n" +
 	"countsOnly\x128\n" +
 	"\bsettings\x18\r \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12/\n" +
-	"\x06review\x18\x0e \x01(\v2\x17.barrage.v1.ReviewStateR\x06review\"\xdb\x01\n" +
+	"\x06review\x18\x0e \x01(\v2\x17.barrage.v1.ReviewStateR\x06review\x12$\n" +
+	"\x0etoo_few_voters\x18\x0f \x01(\bR\ftooFewVoters\"\xdb\x01\n" +
 	"\x11ModerationChanges\x12\x18\n" +
 	"\areplace\x18\x01 \x01(\bR\areplace\x12.\n" +
 	"\x05given\x18\x02 \x03(\v2\x18.barrage.rpc.v1.SanctionR\x05given\x12.\n" +
@@ -7543,7 +7663,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xb0\x05\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xd6\x05\n" +
 	"\n" +
 	"RoomUpdate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -7564,7 +7684,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\bsettings\x18\f \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12/\n" +
 	"\x06review\x18\r \x01(\v2\x17.barrage.v1.ReviewStateR\x06review\x12#\n" +
 	"\rretained_from\x18\x0e \x01(\x04R\fretainedFrom\x120\n" +
-	"\adenials\x18\x0f \x03(\v2\x16.barrage.rpc.v1.DenialR\adenials\"H\n" +
+	"\adenials\x18\x0f \x03(\v2\x16.barrage.rpc.v1.DenialR\adenials\x12$\n" +
+	"\x0etoo_few_voters\x18\x10 \x01(\bR\ftooFewVoters\"H\n" +
 	"\x06Denial\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12*\n" +
 	"\x06notice\x18\x02 \x01(\v2\x12.barrage.v1.DeniedR\x06notice\"4\n" +
@@ -7657,7 +7778,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05shard\x18\x06 \x01(\rR\x05shard\x12\x10\n" +
 	"\x03cut\x18\a \x01(\x04R\x03cut\"K\n" +
 	"\x0eReplicaReports\x129\n" +
-	"\breplicas\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.ReplicaReportR\breplicas\"\xc1\x01\n" +
+	"\breplicas\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.ReplicaReportR\breplicas\"\xe7\x01\n" +
 	"\rReplicaReport\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x16\n" +
 	"\x06serves\x18\x02 \x01(\bR\x06serves\x12\x1a\n" +
@@ -7666,7 +7787,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"leads_term\x18\x04 \x01(\x04R\tleadsTerm\x12\x14\n" +
 	"\x05level\x18\x05 \x01(\rR\x05level\x12\x18\n" +
 	"\asurvive\x18\x06 \x01(\tR\asurvive\x12\x17\n" +
-	"\atime_ms\x18\a \x01(\x03R\x06timeMs\"\x9f\x03\n" +
+	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x12$\n" +
+	"\x0etoo_few_voters\x18\b \x01(\bR\ftooFewVoters\"\x9f\x03\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x10\n" +
@@ -7694,8 +7816,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x15BeginChecksumResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"\x0e\n" +
-	"\fClockRequest\"W\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"(\n" +
+	"\fClockRequest\x12\x18\n" +
+	"\apadding\x18\x01 \x01(\fR\apadding\"W\n" +
 	"\rClockResponse\x12\x15\n" +
 	"\x06day_us\x18\x01 \x01(\x03R\x05dayUs\x12/\n" +
 	"\x05times\x18\x02 \x03(\v2\x19.barrage.rpc.v1.ShardTimeR\x05times\"X\n" +
@@ -7751,7 +7874,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\babstains\x187 \x01(\bR\babstains\x12\x1d\n" +
 	"\n" +
 	"applied_ms\x188 \x01(\x03R\tappliedMs\x12#\n" +
-	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xac\x05\n" +
+	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xc3\x06\n" +
 	"\n" +
 	"NodeStatus\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x18\n" +
@@ -7776,9 +7899,16 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12\x19\n" +
 	"\bwrite_ms\x18\x10 \x01(\x04R\awriteMs\x12-\n" +
 	"\x10disk_spare_bytes\x187 \x01(\x04H\x01R\x0ediskSpareBytes\x88\x01\x01\x12D\n" +
-	"\x0eknown_problems\x18; \x01(\v2\x1d.barrage.rpc.v1.KnownProblemsR\rknownProblemsB\x11\n" +
+	"\x0eknown_problems\x18; \x01(\v2\x1d.barrage.rpc.v1.KnownProblemsR\rknownProblems\x129\n" +
+	"\rworking_edges\x18< \x03(\v2\x14.barrage.rpc.v1.EdgeR\fworkingEdges\x12=\n" +
+	"\fsilent_peers\x18= \x03(\v2\x1a.barrage.rpc.v1.SilentPeerR\vsilentPeers\x12\x1b\n" +
+	"\tuptime_ms\x18> \x01(\x04R\buptimeMsB\x11\n" +
 	"\x0f_clock_ahead_msB\x13\n" +
-	"\x11_disk_spare_bytes\"\x93\x02\n" +
+	"\x11_disk_spare_bytes\"C\n" +
+	"\n" +
+	"SilentPeer\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
+	"\x0eanswers_probes\x18\x02 \x01(\bR\ranswersProbes\"\x93\x02\n" +
 	"\x15ClusterStatusResponse\x122\n" +
 	"\x05state\x18\x01 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x120\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.NodeStatusR\x05nodes\x12 \n" +
@@ -7950,7 +8080,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TrackRequest)(nil),          // 0: barrage.rpc.v1.TrackRequest
 	(*TrackPage)(nil),             // 1: barrage.rpc.v1.TrackPage
@@ -8035,108 +8165,109 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*StatusRequest)(nil),         // 80: barrage.rpc.v1.StatusRequest
 	(*ShardStatus)(nil),           // 81: barrage.rpc.v1.ShardStatus
 	(*NodeStatus)(nil),            // 82: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 83: barrage.rpc.v1.ClusterStatusResponse
-	(*RelayStatusRequest)(nil),    // 84: barrage.rpc.v1.RelayStatusRequest
-	(*RelayedStatus)(nil),         // 85: barrage.rpc.v1.RelayedStatus
-	(*TransferLeaderRequest)(nil), // 86: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 87: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 88: barrage.rpc.v1.RoomDetail
-	(*PlanQuery)(nil),             // 89: barrage.rpc.v1.PlanQuery
-	(*PolicyVersionsRequest)(nil), // 90: barrage.rpc.v1.PolicyVersionsRequest
-	(*PolicyVersions)(nil),        // 91: barrage.rpc.v1.PolicyVersions
-	(*ListRoomsResponse)(nil),     // 92: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 93: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 94: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 95: barrage.rpc.v1.Sanction
-	(*wire.Message)(nil),          // 96: barrage.v1.Message
-	(*RoomSettings)(nil),          // 97: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 98: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 99: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 100: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 101: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 102: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 103: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 104: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 105: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 106: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 107: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 108: barrage.rpc.v1.UserPresence
-	(*wire.Denied)(nil),           // 109: barrage.v1.Denied
-	(*EraseName)(nil),             // 110: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 111: barrage.rpc.v1.BackupRequest
-	(*PolicyEffect)(nil),          // 112: barrage.rpc.v1.PolicyEffect
-	(*Node)(nil),                  // 113: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 114: barrage.rpc.v1.PutFilter
-	(*KnownProblems)(nil),         // 115: barrage.rpc.v1.KnownProblems
-	(*PolicyVersion)(nil),         // 116: barrage.rpc.v1.PolicyVersion
-	(*ControlResult)(nil),         // 117: barrage.rpc.v1.ControlResult
-	(*AuditRecord)(nil),           // 118: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 119: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 120: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 121: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 122: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 123: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 124: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 125: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 126: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 127: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 128: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 129: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 130: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 131: barrage.rpc.v1.RemoveAnnouncement
-	(*ChangeMachine)(nil),         // 132: barrage.rpc.v1.ChangeMachine
-	(*RemoveFilter)(nil),          // 133: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 134: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 135: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 136: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 137: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 138: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 139: barrage.rpc.v1.PutDrill
-	(*DrillReport)(nil),           // 140: barrage.rpc.v1.DrillReport
-	(*LevelDecision)(nil),         // 141: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 142: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 143: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 144: barrage.rpc.v1.Policies
-	(*PolicyPlan)(nil),            // 145: barrage.rpc.v1.PolicyPlan
-	(*Announcements)(nil),         // 146: barrage.rpc.v1.Announcements
-	(*DrillRecords)(nil),          // 147: barrage.rpc.v1.DrillRecords
+	(*SilentPeer)(nil),            // 83: barrage.rpc.v1.SilentPeer
+	(*ClusterStatusResponse)(nil), // 84: barrage.rpc.v1.ClusterStatusResponse
+	(*RelayStatusRequest)(nil),    // 85: barrage.rpc.v1.RelayStatusRequest
+	(*RelayedStatus)(nil),         // 86: barrage.rpc.v1.RelayedStatus
+	(*TransferLeaderRequest)(nil), // 87: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 88: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 89: barrage.rpc.v1.RoomDetail
+	(*PlanQuery)(nil),             // 90: barrage.rpc.v1.PlanQuery
+	(*PolicyVersionsRequest)(nil), // 91: barrage.rpc.v1.PolicyVersionsRequest
+	(*PolicyVersions)(nil),        // 92: barrage.rpc.v1.PolicyVersions
+	(*ListRoomsResponse)(nil),     // 93: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 94: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 95: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 96: barrage.rpc.v1.Sanction
+	(*wire.Message)(nil),          // 97: barrage.v1.Message
+	(*RoomSettings)(nil),          // 98: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 99: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 100: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 101: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 102: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 103: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 104: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 105: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 106: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 107: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 108: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 109: barrage.rpc.v1.UserPresence
+	(*wire.Denied)(nil),           // 110: barrage.v1.Denied
+	(*EraseName)(nil),             // 111: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 112: barrage.rpc.v1.BackupRequest
+	(*PolicyEffect)(nil),          // 113: barrage.rpc.v1.PolicyEffect
+	(*Node)(nil),                  // 114: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 115: barrage.rpc.v1.PutFilter
+	(*KnownProblems)(nil),         // 116: barrage.rpc.v1.KnownProblems
+	(*PolicyVersion)(nil),         // 117: barrage.rpc.v1.PolicyVersion
+	(*ControlResult)(nil),         // 118: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 119: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 120: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 121: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 122: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 123: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 124: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 125: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 126: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 127: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 128: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 129: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 130: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 131: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 132: barrage.rpc.v1.RemoveAnnouncement
+	(*ChangeMachine)(nil),         // 133: barrage.rpc.v1.ChangeMachine
+	(*RemoveFilter)(nil),          // 134: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 135: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 136: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 137: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 138: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 139: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 140: barrage.rpc.v1.PutDrill
+	(*DrillReport)(nil),           // 141: barrage.rpc.v1.DrillReport
+	(*LevelDecision)(nil),         // 142: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 143: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 144: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 145: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 146: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 147: barrage.rpc.v1.Announcements
+	(*DrillRecords)(nil),          // 148: barrage.rpc.v1.DrillRecords
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	95,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
-	96,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
-	95,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	96,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
+	97,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
+	96,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	3,   // 3: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	97,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	98,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	5,   // 5: barrage.rpc.v1.SettingsResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	3,   // 6: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	98,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	99,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	3,   // 8: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	99,  // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	100, // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	10,  // 10: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	12,  // 11: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	15,  // 12: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	95,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
+	96,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
 	17,  // 14: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	19,  // 15: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	100, // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	101, // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	32,  // 17: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	25,  // 18: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
 	37,  // 19: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
 	35,  // 20: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 21: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	101, // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	102, // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	102, // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	103, // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	30,  // 24: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	29,  // 25: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	28,  // 26: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	27,  // 27: barrage.rpc.v1.AttachResponse.drain_quota:type_name -> barrage.rpc.v1.DrainQuota
 	38,  // 28: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	31,  // 29: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	103, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	104, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
 	33,  // 31: barrage.rpc.v1.Proposal.offers:type_name -> barrage.rpc.v1.RoomOffers
-	104, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	105, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
 	34,  // 33: barrage.rpc.v1.ProposalResults.shares:type_name -> barrage.rpc.v1.RoomShare
-	101, // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	102, // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
 	38,  // 35: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
 	30,  // 36: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
 	40,  // 37: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
@@ -8149,233 +8280,235 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	49,  // 44: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
 	50,  // 45: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
 	52,  // 46: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	105, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	99,  // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	106, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	106, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	100, // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	107, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 50: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	97,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	107, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	95,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	95,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	98,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	108, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	96,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	96,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
 	48,  // 55: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	108, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	108, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	105, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	99,  // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	106, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	109, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	109, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	106, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	100, // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	107, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 61: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	97,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	107, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	98,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	108, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
 	51,  // 64: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
-	109, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
-	95,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	110, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
+	96,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 67: barrage.rpc.v1.HistoryPage.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
-	110, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	108, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	95,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	111, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	109, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	96,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 71: barrage.rpc.v1.MembersResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	65,  // 72: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
-	87,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
-	87,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
+	88,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
+	88,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
 	13,  // 75: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
 	67,  // 76: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	111, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
-	89,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
-	88,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	112, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	90,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
+	89,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
 	15,  // 80: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
 	3,   // 81: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
-	112, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	113, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
 	38,  // 83: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	32,  // 84: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	35,  // 85: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 86: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	113, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	101, // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	104, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	114, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	113, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	114, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	102, // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	105, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	115, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	114, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
 	81,  // 92: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	115, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
-	101, // 94: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	82,  // 95: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	85,  // 96: barrage.rpc.v1.ClusterStatusResponse.relayed:type_name -> barrage.rpc.v1.RelayedStatus
-	82,  // 97: barrage.rpc.v1.RelayedStatus.status:type_name -> barrage.rpc.v1.NodeStatus
-	113, // 98: barrage.rpc.v1.RelayedStatus.caller:type_name -> barrage.rpc.v1.Node
-	113, // 99: barrage.rpc.v1.RelayedStatus.via:type_name -> barrage.rpc.v1.Node
-	105, // 100: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	101, // 101: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
-	101, // 102: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
-	116, // 103: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
-	117, // 104: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
-	88,  // 105: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	118, // 106: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	24,  // 107: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	39,  // 108: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	53,  // 109: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	60,  // 110: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	62,  // 111: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	22,  // 112: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	16,  // 113: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 114: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	9,   // 115: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	13,  // 116: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	119, // 117: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	120, // 118: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	2,   // 119: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 120: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 121: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 122: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
-	55,  // 123: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	57,  // 124: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	73,  // 125: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	62,  // 126: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	121, // 127: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	75,  // 128: barrage.rpc.v1.Peer.Try:input_type -> barrage.rpc.v1.Trial
-	76,  // 129: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	80,  // 130: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	84,  // 131: barrage.rpc.v1.Peer.RelayStatus:input_type -> barrage.rpc.v1.RelayStatusRequest
-	71,  // 132: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	120, // 133: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	58,  // 134: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	16,  // 135: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	21,  // 136: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	9,   // 137: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	69,  // 138: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	122, // 139: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	123, // 140: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	124, // 141: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	125, // 142: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	80,  // 143: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	39,  // 144: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	66,  // 145: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	66,  // 146: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	80,  // 147: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	80,  // 148: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	126, // 149: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	86,  // 150: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	87,  // 151: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	62,  // 152: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	53,  // 153: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	60,  // 154: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	80,  // 155: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	127, // 156: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	127, // 157: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	90,  // 158: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
-	128, // 159: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	129, // 160: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	80,  // 161: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	130, // 162: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	131, // 163: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	93,  // 164: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	120, // 165: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	62,  // 166: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	2,   // 167: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 168: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 169: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	119, // 170: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	57,  // 171: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	55,  // 172: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	79,  // 173: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	132, // 174: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
-	133, // 175: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	134, // 176: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	135, // 177: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	136, // 178: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	137, // 179: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	138, // 180: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	139, // 181: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	140, // 182: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
-	80,  // 183: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
-	141, // 184: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	80,  // 185: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	21,  // 186: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	69,  // 187: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	26,  // 188: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	44,  // 189: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	54,  // 190: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 191: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	63,  // 192: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	23,  // 193: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	16,  // 194: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	20,  // 195: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	11,  // 196: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	14,  // 197: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	117, // 198: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	78,  // 199: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 200: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 201: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	8,   // 202: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 203: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	56,  // 204: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	59,  // 205: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	74,  // 206: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	63,  // 207: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	117, // 208: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	75,  // 209: barrage.rpc.v1.Peer.Try:output_type -> barrage.rpc.v1.Trial
-	77,  // 210: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	82,  // 211: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	82,  // 212: barrage.rpc.v1.Peer.RelayStatus:output_type -> barrage.rpc.v1.NodeStatus
-	72,  // 213: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	104, // 214: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	104, // 215: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	16,  // 216: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 217: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	11,  // 218: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	70,  // 219: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	142, // 220: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	104, // 221: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	142, // 222: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	142, // 223: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	64,  // 224: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	44,  // 225: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	68,  // 226: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	143, // 227: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	83,  // 228: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	82,  // 229: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	117, // 230: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	117, // 231: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	92,  // 232: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	88,  // 233: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	54,  // 234: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 235: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	144, // 236: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	117, // 237: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	145, // 238: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	91,  // 239: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
-	117, // 240: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	117, // 241: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	146, // 242: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	117, // 243: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	117, // 244: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	94,  // 245: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	78,  // 246: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	99,  // 247: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	7,   // 248: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
-	4,   // 249: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 250: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	117, // 251: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	59,  // 252: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	56,  // 253: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	117, // 254: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	117, // 255: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
-	117, // 256: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	117, // 257: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	117, // 258: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	117, // 259: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	117, // 260: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	117, // 261: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	117, // 262: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	117, // 263: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
-	147, // 264: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
-	117, // 265: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	16,  // 266: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 267: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	70,  // 268: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	188, // [188:269] is the sub-list for method output_type
-	107, // [107:188] is the sub-list for method input_type
-	107, // [107:107] is the sub-list for extension type_name
-	107, // [107:107] is the sub-list for extension extendee
-	0,   // [0:107] is the sub-list for field type_name
+	116, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
+	101, // 94: barrage.rpc.v1.NodeStatus.working_edges:type_name -> barrage.rpc.v1.Edge
+	83,  // 95: barrage.rpc.v1.NodeStatus.silent_peers:type_name -> barrage.rpc.v1.SilentPeer
+	102, // 96: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	82,  // 97: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	86,  // 98: barrage.rpc.v1.ClusterStatusResponse.relayed:type_name -> barrage.rpc.v1.RelayedStatus
+	82,  // 99: barrage.rpc.v1.RelayedStatus.status:type_name -> barrage.rpc.v1.NodeStatus
+	114, // 100: barrage.rpc.v1.RelayedStatus.caller:type_name -> barrage.rpc.v1.Node
+	114, // 101: barrage.rpc.v1.RelayedStatus.via:type_name -> barrage.rpc.v1.Node
+	106, // 102: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	102, // 103: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
+	102, // 104: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
+	117, // 105: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
+	118, // 106: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
+	89,  // 107: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	119, // 108: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	24,  // 109: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	39,  // 110: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	53,  // 111: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 112: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	62,  // 113: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	22,  // 114: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	16,  // 115: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 116: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	9,   // 117: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	13,  // 118: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	120, // 119: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	121, // 120: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	2,   // 121: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 122: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 123: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 124: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
+	55,  // 125: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	57,  // 126: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	73,  // 127: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	62,  // 128: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	122, // 129: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	75,  // 130: barrage.rpc.v1.Peer.Try:input_type -> barrage.rpc.v1.Trial
+	76,  // 131: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	80,  // 132: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	85,  // 133: barrage.rpc.v1.Peer.RelayStatus:input_type -> barrage.rpc.v1.RelayStatusRequest
+	71,  // 134: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	121, // 135: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	58,  // 136: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	16,  // 137: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	21,  // 138: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	9,   // 139: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	69,  // 140: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	123, // 141: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	124, // 142: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	125, // 143: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	126, // 144: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	80,  // 145: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	39,  // 146: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	66,  // 147: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	66,  // 148: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	80,  // 149: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	80,  // 150: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	127, // 151: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	87,  // 152: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	88,  // 153: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	62,  // 154: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	53,  // 155: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 156: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	80,  // 157: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	128, // 158: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	128, // 159: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	91,  // 160: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
+	129, // 161: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	130, // 162: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	80,  // 163: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	131, // 164: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	132, // 165: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	94,  // 166: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	121, // 167: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	62,  // 168: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	2,   // 169: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 170: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 171: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	120, // 172: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	57,  // 173: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	55,  // 174: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	79,  // 175: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	133, // 176: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
+	134, // 177: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	135, // 178: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	136, // 179: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	137, // 180: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	138, // 181: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	139, // 182: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	140, // 183: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	141, // 184: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
+	80,  // 185: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
+	142, // 186: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	80,  // 187: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	21,  // 188: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	69,  // 189: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	26,  // 190: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	44,  // 191: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	54,  // 192: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 193: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	63,  // 194: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	23,  // 195: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	16,  // 196: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	20,  // 197: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	11,  // 198: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	14,  // 199: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	118, // 200: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	78,  // 201: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 202: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 203: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	8,   // 204: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 205: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	56,  // 206: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	59,  // 207: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	74,  // 208: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	63,  // 209: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	118, // 210: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	75,  // 211: barrage.rpc.v1.Peer.Try:output_type -> barrage.rpc.v1.Trial
+	77,  // 212: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	82,  // 213: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	82,  // 214: barrage.rpc.v1.Peer.RelayStatus:output_type -> barrage.rpc.v1.NodeStatus
+	72,  // 215: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	105, // 216: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	105, // 217: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	16,  // 218: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 219: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	11,  // 220: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	70,  // 221: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	143, // 222: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	105, // 223: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	143, // 224: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	143, // 225: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	64,  // 226: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	44,  // 227: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	68,  // 228: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	144, // 229: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	84,  // 230: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	82,  // 231: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	118, // 232: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	118, // 233: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 234: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	89,  // 235: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	54,  // 236: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 237: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	145, // 238: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	118, // 239: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	146, // 240: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	92,  // 241: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	118, // 242: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	118, // 243: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	147, // 244: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	118, // 245: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	118, // 246: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 247: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	78,  // 248: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	100, // 249: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	7,   // 250: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
+	4,   // 251: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 252: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	118, // 253: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	59,  // 254: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	56,  // 255: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	118, // 256: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	118, // 257: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
+	118, // 258: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	118, // 259: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	118, // 260: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	118, // 261: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	118, // 262: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	118, // 263: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	118, // 264: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	118, // 265: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
+	148, // 266: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
+	118, // 267: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	16,  // 268: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 269: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	70,  // 270: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	190, // [190:271] is the sub-list for method output_type
+	109, // [109:190] is the sub-list for method input_type
+	109, // [109:109] is the sub-list for extension type_name
+	109, // [109:109] is the sub-list for extension extendee
+	0,   // [0:109] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -8432,15 +8565,15 @@ func file_protocol_rpc_core_proto_init() {
 		(*PushFilterRequest_Data)(nil),
 	}
 	file_protocol_rpc_core_proto_msgTypes[82].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[83].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[90].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[84].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[91].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   95,
+			NumMessages:   96,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -7,7 +7,7 @@ const (
 	SurviveRegion = "region"
 	SurviveZone   = "zone"
 
-	// SurviveNothing is for operators only. Clients are promised one of the other two, so they get SurviveZone.
+	// SurviveNothing is never sent as such: see package survival.
 	SurviveNothing = "nothing"
 )
 
@@ -27,7 +27,7 @@ func Survives(regions []string) string {
 	return SurviveZone
 }
 
-// SurvivesWith corrects a result of Survives for operators: one or two voters have no quorum after any loss. With 0
+// SurvivesWith corrects a result of Survives: one or two voters have no quorum after any loss. With 0
 // voters their number is unknown.
 func SurvivesWith(survive string, voters int) string {
 	if voters == 1 || voters == 2 {
