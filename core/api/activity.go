@@ -18,6 +18,8 @@ type activityService struct {
 	edges activity.Edges
 	rooms shards.Each[activity.Rooms]
 
+	attachments activity.Attachments
+
 	audiences activity.Audiences
 	forecasts activity.Forecasts
 	problems  activity.Problems

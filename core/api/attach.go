@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
 
 // Limits of the endpoints in an edge's hello.
@@ -74,6 +75,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 
 	lease := task.StartLease(s.ctx, s.control, s.log, hello, call.Actor(ctx))
 	defer lease.Stop()
+	attachment := s.activity.attachments.Add(hello)
+	defer attachment.Remove()
 
 	state := stateCursor{acceptsChanges: e.stateChanges}
 	state.sent, state.newerState = s.shards.ForEdges()
@@ -110,11 +113,13 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			err = s.sendDisconnects(stream, &disconnects)
 		case h := <-e.hellos:
 			lease.Renew(h)
+			attachment.Update(h)
 		case <-e.lanes.Fenced():
 			return nil // a newer attach of this incarnation has taken over
 		case err := <-broken:
 			// The edge has closed the stream on purpose. In all other cases it keeps its lease, and may attach again.
 			if err == io.EOF { //nolint:errorlint // Recv returns it bare
+				attachment.Remove()
 				lease.Leave(s.ctx)
 				s.log.Info("edge detached", "edge", hello.GetName(), "incarnation", hello.GetIncarnation())
 			}
@@ -128,9 +133,10 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 
 // welcome returns the first frame of a stream. It is sent again when the kind of outage that the rooms survive changes,
 // because edges of all versions understand a repeated welcome.
-func (s *Server) welcome(state *rpc.ControlState, survive string, problems *rpc.Health) *rpc.AttachResponse {
+func (s *Server) welcome(state *rpc.ControlState, loss string, problems *rpc.Health) *rpc.AttachResponse {
+	survive, tooFewVoters := survival.Encode(loss)
 	return &rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
-		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: survive,
+		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: survive, TooFewVoters: tooFewVoters,
 		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.directory.Times(), Health: problems,
 	}}}
 }

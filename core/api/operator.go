@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
 
 // status describes this node.
@@ -60,6 +61,11 @@ func (s *Server) status() *rpc.NodeStatus {
 	}
 	out.KnownProblems = s.knownProblems(notReady, warnings)
 
+	// The stream of an edge that has died stays open for a while, so only its reports show that it works.
+	out.WorkingEdges = s.activity.attachments.Among(out.GetKnownProblems().GetReportingEdges())
+	out.SilentPeers = s.links.SilentPeers()
+	out.UptimeMs = uint64(time.Since(s.started).Milliseconds())
+
 	for _, n := range s.shards.State().GetNodes() {
 		if n.GetRemoved() {
 			out.Removed = append(out.Removed, n.GetId())
@@ -93,7 +99,7 @@ func (o operatorService) GetNode(context.Context, *rpc.StatusRequest) (*rpc.Node
 	return o.s.status(), nil
 }
 
-// ClusterStatus returns the control state and the status of every node.
+// ClusterStatus returns the status of every node, and the control state with all edges that those nodes know.
 func (o operatorService) ClusterStatus(ctx context.Context, _ *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
 	out := &rpc.ClusterStatusResponse{}
 	o.s.shards.ViewControl(func(c *control.Control) { out.State = c.State() })
@@ -101,6 +107,7 @@ func (o operatorService) ClusterStatus(ctx context.Context, _ *rpc.StatusRequest
 	out.Nodes, out.Unreachable, out.Relayed = o.s.peers.StatusesWithRelays(ctx)
 	out.Nodes = append(out.Nodes, own)
 	survey.SortNodes(out.Nodes)
+	out.State = survey.WithWorkingEdges(out.State, survey.WithRelayed(out).GetNodes())
 
 	now, _ := o.s.shards.Control().Time()
 	out.DrillLeftMs = new(uint32(min(max(rpc.DrillEnd(out.State.GetDrill())-now, 0), math.MaxUint32)))
@@ -117,7 +124,7 @@ func (s *Server) callAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreacha
 }
 
 func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
-	survive := s.shards.Survives(shard)
+	survive, _ := survival.Encode(s.shards.Survives(shard)) // the number of voters tells the rest
 	objectives := s.shards.Objectives(shard, s.directory.Current, time.UnixMilli(info.CreatedMS), s.cfg.Clock.Wall())
 	leader, _, _ := shard.Leader()
 	placement := rpc.PlacementOf(s.shards.State(), shard.ID())

@@ -98,6 +98,7 @@ type Server struct {
 	source    *claim.Source
 	port      *port.Port
 	peers     *peers.Pool
+	links     *peers.Links
 	directory *directory.Directory
 	traffic   *traffic.Monitor
 	control   *peers.Control
@@ -150,6 +151,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	}, s.shards, log, reg)
 	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
 	s.peers = peers.NewPool(s.shards, cfg.Credentials, s.port.Dial, log, ownCluster...)
+	s.links = peers.NewLinks(s.peers, func(id string) time.Time { return s.node.LastHeard(id) })
 	s.directory = directory.New(s.shards, s.peers)
 	s.traffic = traffic.NewMonitor(s.ctx, traffic.Config{Limit: election.WaitLimit(cfg.Heartbeat), Try: s.tryNode, IsMember: s.peers.IsMember})
 	s.control = peers.NewControl(s.shards, s.peers, s.traffic)
@@ -209,6 +211,7 @@ func (s *Server) Start(node *replica.Node) {
 	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
 	s.wg.Go(func() { s.Addresses().Run(s.ctx, s.cfg.Dial) })
+	s.wg.Go(func() { s.links.Run(s.ctx) })
 	s.wg.Go(func() { s.directory.Run(s.ctx) })
 	s.wg.Go(func() { s.followDirectory(s.ctx) })
 	s.wg.Go(func() { s.staffReads.Run(s.ctx) })

@@ -37,7 +37,7 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 		return fmt.Errorf("core node %s is not a member of a cluster yet; its log has the reason", o.Server)
 	}
 
-	badLinks := survey.BadLinks(st)
+	badLinks := survey.BadLinks(st).Describe()
 	st = survey.WithRelayed(st)
 
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)

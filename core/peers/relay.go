@@ -18,7 +18,7 @@ import (
 const relayAfter = call.StatusTimeout / 2
 
 // StatusesWithRelays is Statuses, with the same time limit. It also fetches the status of the unreachable nodes through the
-// others, which tells a bad link from a dead node.
+// others, so that a bad link hides neither a node nor its edges.
 func (p *Pool) StatusesWithRelays(ctx context.Context) (nodes []*rpc.NodeStatus, unreachable []string, relayed []*rpc.RelayedStatus) {
 	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
 	defer cancel()

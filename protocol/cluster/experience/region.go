@@ -16,19 +16,23 @@ type RegionService struct {
 	Edges []EdgeService `json:"edges"`
 }
 
-// OfRegions returns the service of all regions that should serve users, by name. The result is never nil.
+// OfRegions returns the service of every region that has a core node, an edge or endpoints, by name. The result is never nil.
 func OfRegions(status *rpc.ClusterStatusResponse) []RegionService {
 	edgesByRegion := map[string][]EdgeService{}
 
-	// The edges of a lost region leave the state when their leases end. That must not hide the region.
+	allNodesRespond := true
 	for _, node := range status.GetState().GetNodes() {
-		if !node.GetRemoved() && survey.Node(status.GetNodes(), node.GetId()) == nil {
+		if !node.GetRemoved() {
 			edgesByRegion[node.GetRegion()] = []EdgeService{}
+			allNodesRespond = allNodesRespond && survey.Node(status.GetNodes(), node.GetId()) != nil
 		}
 	}
+
+	expectsUsers := map[string]bool{}
 	for _, region := range status.GetState().GetRegions() {
 		if region.GetState() == rpc.RegionActive && len(region.GetEndpoints()) > 0 {
 			edgesByRegion[region.GetName()] = []EdgeService{}
+			expectsUsers[region.GetName()] = true
 		}
 	}
 
@@ -46,6 +50,10 @@ func OfRegions(status *rpc.ClusterStatusResponse) []RegionService {
 			region.Add(edge.Figures)
 		}
 
+		// A region may have only core nodes. But a node that has not responded may be serving edges of any region.
+		if len(region.Edges) == 0 && allNodesRespond && !expectsUsers[name] {
+			region.State = Idle
+		}
 		region.State = cmp.Or(region.State, Unknown)
 		regions = append(regions, region)
 	}

@@ -86,3 +86,18 @@ func (l *list) excuseFollowers(st *rpc.ClusterStatusResponse) {
 		}
 	}
 }
+
+// blameBadLinks removes what a node suffers from a bad link to a leader. The link has an item of its own.
+func (l *list) blameBadLinks(st *rpc.ClusterStatusResponse, badLinks survey.Links) {
+	shards := rpc.AllShards(st.GetState(), st.GetNodes())
+	for _, node := range st.GetNodes() {
+		id := node.GetNode().GetId()
+		if !slices.ContainsFunc(shards, func(shard *rpc.ShardStatus) bool { return badLinks.Between(id, shard.GetLeader()) }) {
+			continue
+		}
+
+		*l = slices.DeleteFunc(*l, func(item Item) bool {
+			return item.Source == CoreNodeSource+id && (item.Kind == CoreHasNoLeader || item.Kind == ReplicaBehind)
+		})
+	}
+}

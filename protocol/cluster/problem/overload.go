@@ -27,10 +27,13 @@ func (l *list) explainOverload(st *rpc.ClusterStatusResponse) {
 
 	var total uint64
 	var largest *rpc.Experience
-	for _, report := range reports {
+	var largestEdge string
+	for _, edge := range st.GetState().GetEdges() {
+		report := reports[edge.GetIncarnation()]
 		total += report.GetSentBytesPerS()
 		if report.GetLargestSenderBytesPerS() > largest.GetLargestSenderBytesPerS() {
 			largest = report
+			largestEdge = edge.GetName()
 		}
 	}
 	if largest == nil {
@@ -38,7 +41,7 @@ func (l *list) explainOverload(st *rpc.ClusterStatusResponse) {
 	}
 
 	load := fmt.Sprintf(". Messages come to %s a second; the largest sender is %q on edge %s, with %s a second",
-		human.Size(total), largest.GetLargestSender(), largest.GetEdge(), human.Size(largest.GetLargestSenderBytesPerS()))
+		human.Size(total), largest.GetLargestSender(), largestEdge, human.Size(largest.GetLargestSenderBytesPerS()))
 	for i, item := range *l {
 		if item.Kind == CoreOverloaded {
 			(*l)[i].Cause += load

@@ -77,18 +77,19 @@ func (s Summary) Healthy() bool {
 func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
 	badLinks := survey.BadLinks(st)
-	for _, text := range badLinks {
+	for _, text := range badLinks.Describe() {
 		l.add("", "", ReplicaMissing.Because("%s", text))
 	}
 
 	st = survey.WithRelayed(st)
-	l.addNodes(st)
+	l.addNodes(st, badLinks)
 	l.blameSlowNodes(st)
 	l.explainOverload(st)
 	l.confirmAddresses(st)
 	if st.GetState().GetCluster() != "" {
 		l.excuseFollowers(st)
-		l.addShards(st)
+		l.blameBadLinks(st, badLinks)
+		l.addShards(st, badLinks)
 		if len(badLinks) == 0 { // otherwise they are the likely cause
 			l.addVotersNotFollowing(st)
 		}
@@ -131,9 +132,10 @@ func (l *list) add(region, source string, problems ...*rpc.Problem) {
 	}
 }
 
-func (l *list) addNodes(st *rpc.ClusterStatusResponse) {
+func (l *list) addNodes(st *rpc.ClusterStatusResponse, badLinks survey.Links) {
 	for _, n := range st.GetState().GetNodes() {
-		if !n.GetRemoved() && survey.Node(st.GetNodes(), n.GetId()) == nil {
+		// Both ends of a bad link run.
+		if !n.GetRemoved() && survey.Node(st.GetNodes(), n.GetId()) == nil && !badLinks.EndAt(n.GetId()) {
 			l.add(n.GetRegion(), "core node "+n.GetId(), ReplicaMissing.Because("it cannot be reached at %s", n.GetAddress()))
 		}
 	}
@@ -167,13 +169,16 @@ func (l *list) addNodes(st *rpc.ClusterStatusResponse) {
 	}
 }
 
-func (l *list) addShards(st *rpc.ClusterStatusResponse) {
+func (l *list) addShards(st *rpc.ClusterStatusResponse, badLinks survey.Links) {
 	working, lost := splitByQuorum(st)
 	for _, s := range working {
 		if s.GetLeader() == "" {
 			l.add("", "", CoreHasNoLeader.Because("shard %s has no leader, so it accepts no writes", survey.ShardName(s.GetShard())))
 		}
 	}
+
+	// These runbooks lead to a recovery, which must not start while the voters run.
+	lost = slices.DeleteFunc(lost, func(s *rpc.ShardStatus) bool { return badLinks.HideQuorum(s, st.GetNodes()) })
 	if len(lost) == 0 {
 		return
 	}

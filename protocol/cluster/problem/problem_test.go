@@ -101,7 +101,7 @@ func TestNodeBehindBadLinkIsNotDown(t *testing.T) {
 
 	summary := Summarize(st, time.Unix(1000, 0))
 
-	want := "the link between the core nodes n0 (a) and n2 (c) is slow or cut: n2 responds to n1, but not to n0 in time"
+	want := "the link between the core nodes n0 (a) and n2 (c) is slow or cut: both run, but calls get no response in time"
 	if got := summary.Problems; len(got) != 1 || got[0].String() != want {
 		t.Errorf("got %q, want only %q", got, want)
 	}

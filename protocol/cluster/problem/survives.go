@@ -13,35 +13,34 @@ import (
 // Survives completes the sentence "The cluster survives ...". It describes the weakest shard, and counts only the voters
 // that work now: see survey.WorkingVoters.
 func Survives(st *rpc.ClusterStatusResponse) string {
-	all := survey.WithRelayed(st)
+	badLinks := survey.BadLinks(st)
+	st = survey.WithRelayed(st)
 
-	// A voter behind a bad link works, but it may be unable to form a quorum with the voters that remain.
-	working, lost := splitByQuorum(all)
-	isVoter := func(relayed *rpc.RelayedStatus) bool {
-		return slices.ContainsFunc(working, func(s *rpc.ShardStatus) bool { return survey.HasVote(relayed.GetStatus(), s.GetShard()) })
-	}
-	if len(lost) == 0 && slices.ContainsFunc(st.GetRelayed(), isVoter) {
-		return "perhaps no further loss, because a link between core nodes is slow or cut"
-	}
-	return survivesWithSoundLinks(all)
-}
-
-func survivesWithSoundLinks(st *rpc.ClusterStatusResponse) string {
 	shards := rpc.AllShards(st.GetState(), st.GetNodes())
 	if st.GetState().GetCluster() == "" || len(shards) == 0 {
 		return "nothing yet: this core node is not a member of a cluster"
 	}
 
-	// Until an election has ended, it is not known which voters will follow the winner.
 	working, lost := splitByQuorum(st)
+	isHidden := func(s *rpc.ShardStatus) bool { return badLinks.HideQuorum(s, st.GetNodes()) }
+	if len(lost) > 0 && !slices.ContainsFunc(lost, func(s *rpc.ShardStatus) bool { return !isHidden(s) }) {
+		return "perhaps nothing: most voters run, but their links to this core node are slow or cut; ask one of them"
+	}
+
+	// Until an election has ended, it is not known which voters will follow the winner.
 	leaderless := slices.DeleteFunc(slices.Clone(working), func(s *rpc.ShardStatus) bool { return survey.HasLeader(s, st.GetNodes()) })
 	if len(leaderless) > 0 && !slices.ContainsFunc(lost, isControl) {
-		return fmt.Sprintf("nothing for now: some shards (%s) have no leader, so they accept no writes", shardNames(leaderless))
+		return fmt.Sprintf("nothing for now: some shards (%s) have no leader that responds, so they accept no writes", shardNames(leaderless))
 	}
 
 	// Rooms still accept messages if control and their own shard have a quorum.
 	if len(lost) > 0 && len(working) > 1 && slices.ContainsFunc(working, isControl) {
 		return fmt.Sprintf("only in part: some shards (%s) accept no writes. The others work", shardNames(lost))
+	}
+
+	// Two voters with a bad link between them both work, but they cannot form a quorum without a third.
+	if len(lost) == 0 && slices.ContainsFunc(working, func(s *rpc.ShardStatus) bool { return badLinks.Among(s.GetVoters()) }) {
+		return "perhaps no further loss, because a link between core nodes is slow or cut"
 	}
 	return weakestSurvives(st, shards)
 }

@@ -30,12 +30,12 @@ func TestServiceOfRegions(t *testing.T) {
 		want        string
 		wantHealthy bool
 	}{
-		"only a bot":            {measuredCluster(0, verdicts{1: idle, 2: idle}), "a:idle", true},
-		"users on one edge":     {measuredCluster(0, verdicts{1: good}, verdicts{2: idle}), "a:good", true},
-		"one edge is silent":    {measuredCluster(0, verdicts{1: good}), "a:unknown", false},
-		"the other one suffers": {measuredCluster(0, verdicts{1: late}), "a:degraded", false},
-		"an outdated report":    {measuredCluster(0, verdicts{1: late, 2: good}, verdicts{1: good, 2: late}), "a:good", true},
-		"a region is lost":      {measuredCluster(1, verdicts{1: good, 2: good}), "a:good c:unknown", false},
+		"only a bot":            {measuredCluster(0, verdicts{1: idle, 2: idle}), "a:idle b:idle c:idle", true},
+		"users on one edge":     {measuredCluster(0, verdicts{1: good}, verdicts{2: idle}), "a:good b:idle c:idle", true},
+		"one edge is silent":    {measuredCluster(0, verdicts{1: good}), "a:unknown b:idle c:idle", false},
+		"the other one suffers": {measuredCluster(0, verdicts{1: late}), "a:degraded b:idle c:idle", false},
+		"an outdated report":    {measuredCluster(0, verdicts{1: late, 2: good}, verdicts{1: good, 2: late}), "a:good b:idle c:idle", true},
+		"a region is lost":      {measuredCluster(1, verdicts{1: good, 2: good}), "a:good b:unknown c:unknown", false},
 		"no cluster":            {&rpc.ClusterStatusResponse{}, "", false},
 	} {
 		summary := Summarize(tc.status, time.Unix(1000, 0))

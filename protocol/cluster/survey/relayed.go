@@ -2,7 +2,6 @@ package survey
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -26,15 +25,4 @@ func WithRelayed(st *rpc.ClusterStatusResponse) *rpc.ClusterStatusResponse {
 // SortNodes sorts the responses of nodes by id.
 func SortNodes(nodes []*rpc.NodeStatus) {
 	slices.SortFunc(nodes, func(a, b *rpc.NodeStatus) int { return cmp.Compare(a.GetNode().GetId(), b.GetNode().GetId()) })
-}
-
-// BadLinks describes each link because of which a node has responded only through another one.
-func BadLinks(st *rpc.ClusterStatusResponse) (texts []string) {
-	for _, relayed := range st.GetRelayed() {
-		caller := relayed.GetCaller()
-		far := relayed.GetStatus().GetNode()
-		texts = append(texts, fmt.Sprintf("the link between the core nodes %s (%s) and %s (%s) is slow or cut: %s responds to %s, but not to %s in time",
-			caller.GetId(), caller.GetRegion(), far.GetId(), far.GetRegion(), far.GetId(), relayed.GetVia().GetId(), caller.GetId()))
-	}
-	return texts
 }

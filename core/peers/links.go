@@ -1,0 +1,95 @@
+package peers
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// testEvery is the time between two tests of the links. It is as long as a test may take.
+	testEvery = 2 * time.Second
+	// paddingBytes is more than one Ethernet packet holds.
+	paddingBytes = 1500
+	// silentAfter is how many tests in a row a peer must fail. One may fail because this process was paused.
+	silentAfter = 2
+)
+
+// Links finds the members that do not respond to this node. It calls them over the connections that carry real requests, with a
+// request that fills a packet. Raft's heartbeats and the voters' probes are small, and have connections of their own.
+type Links struct {
+	pool      *Pool
+	lastHeard func(id string) time.Time
+
+	mu       sync.Mutex          // guards the field below
+	failures map[string]failures // of the peers that have failed the last test, by id
+}
+
+// failures counts the last tests in a row that a peer has failed.
+type failures struct {
+	all        int
+	whileHeard int // the last of them, during which it has answered probes
+}
+
+// NewLinks returns the links of a pool. lastHeard returns when a peer has last answered a probe.
+func NewLinks(pool *Pool, lastHeard func(id string) time.Time) *Links {
+	return &Links{pool: pool, lastHeard: lastHeard}
+}
+
+// Run tests the links until ctx ends.
+func (l *Links) Run(ctx context.Context) {
+	tick := time.NewTicker(testEvery)
+	defer tick.Stop()
+
+	request := &rpc.ClockRequest{Padding: make([]byte, paddingBytes)}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+
+		// The call waits for its connection, so that a backoff after the peer's restart does not count as a failure.
+		began := time.Now()
+		_, failed := CallOthers(ctx, l.pool, func(ctx context.Context, peer rpc.PeerClient) (*rpc.ClockResponse, error) {
+			return peer.Clock(ctx, request, grpc.WaitForReady(true))
+		})
+		l.record(failed, began)
+	}
+}
+
+// record notes which peers have failed a test.
+func (l *Links) record(failed []string, began time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	next := map[string]failures{}
+	for _, id := range failed {
+		count := failures{all: l.failures[id].all + 1}
+		if l.lastHeard(id).After(began) {
+			count.whileHeard = l.failures[id].whileHeard + 1
+		}
+		next[id] = count
+	}
+	l.failures = next
+}
+
+// SilentPeers returns the members that have failed the last tests, sorted by id.
+func (l *Links) SilentPeers() (silent []*rpc.SilentPeer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, id := range slices.Sorted(maps.Keys(l.failures)) {
+		// A peer that stops or starts answers probes during one failed test, but not during two.
+		if count := l.failures[id]; count.all >= silentAfter {
+			silent = append(silent, &rpc.SilentPeer{Id: id, AnswersProbes: count.whileHeard >= silentAfter})
+		}
+	}
+	return silent
+}

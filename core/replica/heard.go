@@ -1,0 +1,11 @@
+package replica
+
+import "time"
+
+// LastHeard returns when a peer has last answered a probe with a new report, which it does twice in a heartbeat. It returns the
+// zero time for a peer that votes in no shard with this node.
+func (n *Node) LastHeard(id string) time.Time {
+	n.prober.mu.Lock()
+	defer n.prober.mu.Unlock()
+	return n.prober.detector.LastHeard(id)
+}
