@@ -444,6 +444,9 @@ func (e *Edge) State() *rpc.ControlState {
 	return e.core.State()
 }
 
+// Record returns how the cluster's state lists this edge while it has a lease, without its figures.
+func (e *Edge) Record() *rpc.Edge { return e.core.Record() }
+
 // Users returns the number of connected clients, without canaries.
 func (e *Edge) Users() int { return e.meter.Users() }
 

@@ -358,13 +358,20 @@ func (c *Client) end() {
 	c.met.connected.Set(0)
 }
 
+// Record returns this edge's identity and addresses, as its hello has them.
+func (c *Client) Record() *rpc.Edge {
+	return &rpc.Edge{
+		Incarnation: c.cfg.Incarnation, Name: c.cfg.Edge, Region: c.cfg.Region, Endpoints: c.cfg.Endpoints,
+		TtlMs: uint32(c.cfg.TTL.Milliseconds()), Draining: c.draining.Load() || c.redirecting.Load(), Level: rpc.Level,
+	}
+}
+
 // helloRequest returns the hello, which describes this edge.
 func (c *Client) helloRequest() *rpc.AttachRequest {
-	return &rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: c.load.addTo(&rpc.Edge{
-		Incarnation: c.cfg.Incarnation, Name: c.cfg.Edge, Region: c.cfg.Region, Endpoints: c.cfg.Endpoints,
-		TtlMs: uint32(c.cfg.TTL.Milliseconds()), Draining: c.draining.Load() || c.redirecting.Load(), Sessions: uint32(c.cfg.Sessions()),
-		Filters: c.reports(), Level: rpc.Level,
-	})}}
+	hello := c.Record()
+	hello.Sessions = uint32(c.cfg.Sessions())
+	hello.Filters = c.reports()
+	return &rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: c.load.addTo(hello)}}
 }
 
 // watch returns an error if the node sends nothing, or leaves commands unanswered. If the

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -19,13 +20,15 @@ import (
 type discovery struct {
 	region string
 	state  func() *rpc.ControlState // nil before core has been reached
+	self   func() *rpc.Edge         // this machine's edge
 	ready  func() error
 
 	latest atomic.Pointer[stateView]
 }
 
 type stateView struct {
-	state *rpc.ControlState
+	state    *rpc.ControlState
+	draining bool // this machine's edge
 	*region.View
 }
 
@@ -65,11 +68,7 @@ func (d *discovery) list(clientRegion string) (list endpointList) {
 	if state == nil {
 		return list
 	}
-	view := d.latest.Load()
-	if view == nil || view.state != state {
-		view = &stateView{state, region.NewView(state, nil)}
-		d.latest.Store(view)
-	}
+	view := d.view(state)
 
 	first := cmp.Or(clientRegion, d.region)
 	list.Endpoints = view.Endpoints(first, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
@@ -81,6 +80,18 @@ func (d *discovery) list(clientRegion string) (list endpointList) {
 		list.Regions = choices
 	}
 	return list
+}
+
+// view returns the regions of a state. This machine's edge is in them even if control has not renewed its lease.
+func (d *discovery) view(state *rpc.ControlState) *stateView {
+	self := d.self()
+	if view := d.latest.Load(); view != nil && view.state == state && view.draining == self.GetDraining() {
+		return view
+	}
+
+	view := &stateView{state: state, draining: self.GetDraining(), View: region.NewView(survey.WithEdges(state, self), nil)}
+	d.latest.Store(view)
+	return view
 }
 
 // regionChoices groups the WebSocket endpoints by region, in their order.

@@ -296,6 +296,7 @@ func (s *server) publicRoutes() map[string]http.Handler {
 	routes := map[string]http.Handler{"GET /v1/endpoints": &discovery{
 		region: s.m.Region,
 		state:  func() *rpc.ControlState { return s.runningEdge.Load().State() },
+		self:   func() *rpc.Edge { return s.runningEdge.Load().Record() },
 		ready:  func() error { return s.runningEdge.Load().ReadyForClients() },
 	}}
 	if s.acme != nil {
