@@ -4,6 +4,7 @@
 package directory
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
 
 // A Directory combines this node's replicas with the reports of the other nodes.
@@ -109,13 +111,13 @@ func (d *Directory) Level(shard uint32) (level uint32, ok bool) {
 	return r.GetLevel(), r != nil
 }
 
-// Survives returns the kind of outage, zone or region, that a shard's acknowledged messages survive.
+// Survives returns the loss that a shard survives: region, zone or nothing.
 func (d *Directory) Survives(shard uint32) string {
 	if own := d.shards.Serving(shard); own != nil {
 		return d.shards.Survives(own)
 	}
 	if r := d.report(shard); r != nil {
-		return r.GetSurvive()
+		return survival.Decode(r)
 	}
 
 	// No replica can be reached, so go by the voters in the layout.
@@ -124,19 +126,22 @@ func (d *Directory) Survives(shard uint32) string {
 	for _, id := range rpc.ReplicasOf(state, shard).GetVoters() {
 		regions = append(regions, shards.NodeOf(state, id).GetRegion())
 	}
-	return rpc.Survives(regions)
+	return rpc.SurvivesWith(rpc.Survives(regions), len(regions))
 }
 
-// PlacementSurvives returns the kind of outage that all shards of the default placement survive. If one shard survives
-// only the loss of a zone, that is the result.
-func (d *Directory) PlacementSurvives(state *rpc.ControlState) (survive string) {
+// PlacementSurvives returns the loss that the weakest shard of the default placement survives.
+func (d *Directory) PlacementSurvives(state *rpc.ControlState) string {
+	var losses []string
 	for _, shard := range rpc.FindPlacement(state, rpc.DefaultPlacement).GetShards() {
-		survive = d.Survives(shard)
-		if survive == rpc.SurviveZone {
-			break
+		losses = append(losses, d.Survives(shard))
+	}
+
+	for _, loss := range []string{rpc.SurviveNothing, rpc.SurviveZone, rpc.SurviveRegion} {
+		if slices.Contains(losses, loss) {
+			return loss
 		}
 	}
-	return survive
+	return ""
 }
 
 // report returns what the leader of a shard says about it, or else what any serving replica says; nil: there is none.

@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
 
 // A mirror follows the rooms of one shard on another node, while this node's edges subscribe to them. It has one stream
@@ -212,7 +213,7 @@ func (m *mirror) applyFrame(frame *rpc.FeedResponse) {
 	restart := false
 
 	m.mu.Lock()
-	m.survive = cmp.Or(frame.GetSubscribed().GetSurvive(), frame.GetUpdate().GetSurvive(), m.survive)
+	m.survive = cmp.Or(survival.Decode(frame.GetSubscribed()), survival.Decode(frame.GetUpdate()), m.survive)
 	if r := m.rooms[name]; r != nil {
 		var consistent bool
 		restart, consistent = r.applyFrame(frame, &effects)

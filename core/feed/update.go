@@ -101,7 +101,7 @@ func (tc *tailCache) hasUrgentUpdate(c *cursor) bool {
 	return c.update.settings != nil || c.update.moderation != nil || c.update.retainedFrom != 0
 }
 
-// setSurvive stores the kind of outage, zone or region, that the shard survives. If that has changed, every cursor gets an
+// setSurvive stores the loss that the shard survives. If that has changed, every cursor gets an
 // update.
 func (tc *tailCache) setSurvive(survive string) {
 	tc.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -176,8 +177,9 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 
 	m := &rpc.Subscribed{
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members, CountsOnly: info.CountsOnly,
-		Policy: info.Policy, Survive: c.survive, Start: start, Reactions: info.Reactions, Settings: info.settings, Review: info.review,
+		Policy: info.Policy, Start: start, Reactions: info.Reactions, Settings: info.settings, Review: info.review,
 	}
+	m.Survive, m.TooFewVoters = survival.Encode(c.survive)
 	if c.feed.moderationChanges {
 		m.ModerationChanges = c.moderation.start(info.Moderation, request.GetSanctions())
 		request.Sanctions = 0 // the edge's digest of the sanctions does not apply to a later epoch
@@ -303,8 +305,9 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 	c.survive = survive
 	m := &rpc.RoomUpdate{
 		Room: c.room, Epoch: u.epoch, Members: u.members, CountsOnly: u.countsOnly, Joined: u.joined, Left: u.left, Policy: u.policy,
-		Survive: survive, Reactions: u.reactions, Settings: u.settings, Review: u.review, RetainedFrom: u.retainedFrom, Denials: u.denials,
+		Reactions: u.reactions, Settings: u.settings, Review: u.review, RetainedFrom: u.retainedFrom, Denials: u.denials,
 	}
+	m.Survive, m.TooFewVoters = survival.Encode(survive)
 	switch {
 	case u.moderation == nil:
 	case c.feed.moderationChanges:

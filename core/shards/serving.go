@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
 
 // How often Track looks at a replica, apart from changes of the leader and of the control state.
@@ -123,7 +124,7 @@ func (s *Set) evaluate(state *rpc.ControlState, shard *replica.Shard, filled boo
 	r.Serves = filled && member && wanted && !errors.Is(problem, replica.ErrDiffers)
 	r.Troubled = problem != nil
 	r.Level = shard.Level()
-	r.Survive = s.Survives(shard)
+	r.Survive, r.TooFewVoters = survival.Encode(s.Survives(shard))
 	if shard.IsLeader() {
 		r.LeadsTerm = shard.Term()
 	}

@@ -18,8 +18,8 @@ const (
 	zoneRecovery = 15 * time.Minute
 )
 
-// Survives returns the kind of outage, zone or region, that a shard's acknowledged messages survive. It depends only on
-// the regions of the shard's voters.
+// Survives returns the loss that a shard survives: region, zone or nothing. It depends only on the number and the regions
+// of the shard's voters.
 func (s *Set) Survives(shard *replica.Shard) string {
 	state := s.State()
 	var regions []string
@@ -33,7 +33,7 @@ func (s *Set) Survives(shard *replica.Shard) string {
 		}
 		regions = append(regions, region)
 	}
-	return rpc.Survives(regions)
+	return rpc.SurvivesWith(rpc.Survives(regions), len(regions))
 }
 
 // Objectives say what the loss of a region would cost a room now.

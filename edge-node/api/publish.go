@@ -48,7 +48,7 @@ type stored struct {
 	Seq       uint64 `json:"seq"`
 	TimeMS    int64  `json:"time_ms"`
 	Epoch     string `json:"epoch"`
-	Survive   string `json:"survive,omitempty" enum:"survive" doc:"the largest failure that the message survives"`
+	Survive   string `json:"survive,omitempty" enum:"survive" doc:"the largest failure that the message survives; absent: the room has fewer than three voters"`
 	Duplicate bool   `json:"duplicate,omitempty" doc:"the message was stored before, under this key"`
 	Verdict   string `json:"verdict,omitempty" enum:"verdict" doc:"mask: the filter has changed the text; shadow, for services: only the author and moderators see the message"`
 	Text      string `json:"text,omitempty" doc:"the text as it is stored, if the filter has changed it"`

@@ -3,6 +3,7 @@ package hub
 import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rights"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -176,8 +177,9 @@ func (r *Room) newest(after uint64) (from uint64, records []byte, last uint64) {
 // reply creates the common part of the response to a join. Caller holds mu.
 func (r *Room) reply() *wire.Joined {
 	return &wire.Joined{
-		Room: r.name, Epoch: protocol.FormatEpoch(r.epoch), Head: r.tail.head, First: r.first, Members: r.totalMembers, Survive: r.survive,
-		State: r.State(),
+		Room: r.name, Epoch: protocol.FormatEpoch(r.epoch), Head: r.tail.head, First: r.first, Members: r.totalMembers,
+		Survive: survival.ForClients(r.survive),
+		State:   r.State(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/barrage-im/barrage/filter/spam"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -97,13 +98,14 @@ func (r *Room) choosePolicy(fromFeed *rpc.Policy) (before *rpc.Policy) {
 	current = r.policy.Load()
 	oldState := r.state.Load()
 	settings := r.publicSettings()
+	survive := survival.ForClients(r.survive)
 	unchanged := oldState != nil &&
-		oldState.GetSurvive() == r.survive &&
+		oldState.GetSurvive() == survive &&
 		oldState.GetSlowModeMs() == current.GetSlowModeMs() &&
 		oldState.GetMessageBytes() == current.GetMessageBytes() &&
 		proto.Equal(oldState.GetSettings(), settings)
 	if !unchanged {
-		r.state.Store(&wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: current.GetSlowModeMs(), MessageBytes: current.GetMessageBytes(), Settings: settings})
+		r.state.Store(&wire.RoomState{Room: r.name, Survive: survive, SlowModeMs: current.GetSlowModeMs(), MessageBytes: current.GetMessageBytes(), Settings: settings})
 	}
 	return before
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -131,7 +132,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.retainFrom(s.GetFirst())
 	r.totalMembers = s.GetMembers()
 	r.countsOnly = s.GetCountsOnly()
-	r.survive = s.GetSurvive()
+	r.survive = survival.Decode(s)
 	r.reactions.totals = s.GetReactions()
 
 	oldModeration := r.moderation.Load()
@@ -323,7 +324,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	if totals := u.GetReactions(); len(totals) > 0 {
 		r.reactions.totals = totals
 	}
-	if s := u.GetSurvive(); s != "" {
+	if s := survival.Decode(u); s != "" {
 		r.survive = s
 	}
 

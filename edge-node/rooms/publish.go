@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
 
 // A Publisher is the source of a Sender's messages: a connection, or a request. It keeps its
@@ -341,12 +342,12 @@ func (s *Sender) recoverPanic() {
 	}
 }
 
-// survive returns which failures a room's messages survive.
+// survive returns which failures a room's messages survive, as clients are told.
 func (s *Service) survive(room string) string {
 	if r := s.hub.Room(room); r != nil {
 		if survive := r.Survive(); survive != "" {
-			return survive
+			return survival.ForClients(survive)
 		}
 	}
-	return s.core.Survive()
+	return survival.ForClients(s.core.Survive())
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
 
 // Config describes this edge and how to reach core.
@@ -231,7 +232,7 @@ func (c *Client) Incarnation() uint64 { return c.cfg.Incarnation }
 func (c *Client) State() *rpc.ControlState { return c.state.Load() }
 
 // Survive returns which failures core's default placement survives.
-func (c *Client) Survive() string { return c.welcome.Load().GetSurvive() }
+func (c *Client) Survive() string { return survival.Decode(c.welcome.Load()) }
 
 // Connected reports whether this edge is connected to a core node.
 func (c *Client) Connected() bool { return c.link.Load() != nil }

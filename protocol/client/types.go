@@ -97,7 +97,7 @@ type Ack struct {
 	Seq       uint64
 	Epoch     string
 	Time      time.Time
-	Survive   string // the largest failure that the message survives: "region" or "zone"
+	Survive   string // the largest failure that the message survives: "region" or "zone"; empty with fewer than three voters
 	Duplicate bool   // an earlier attempt with this key was already accepted
 	Key       string // the key of the publish
 	// Verdict is protocol.VerdictMask if the room's filter replaced words; Text is then

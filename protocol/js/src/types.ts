@@ -456,7 +456,7 @@ export interface Ack {
   readonly epoch: string;
   readonly seq: number;
   readonly time: number;
-  /** The largest failure that the message survives: the loss of a `zone` or a `region`. */
+  /** The largest failure that the message survives: the loss of a `zone` or a `region`. Empty with fewer than three voters. */
   readonly survive: string;
   /** An earlier attempt with this key was already accepted. */
   readonly duplicate: boolean;

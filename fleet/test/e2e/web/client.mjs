@@ -136,7 +136,7 @@ step("publishes are numbered 1, 2, 3 and come back in a batch", async () => {
     const { published } = await ada.publish(`message ${n}`, randomUUID(), { order: n });
     assert.equal(published.seq, n);
     assert.equal(published.epoch, position.epoch);
-    assert.ok(["zone", "region"].includes(published.survive));
+    assert.equal(published.survive, undefined); // the dev server has one voter
   }
   const heard = await ada.messages(3);
   assert.deepEqual(
