@@ -25,7 +25,8 @@ func Command() *cli.Command {
 	return &cli.Command{
 		Name: "status", Summary: "Show what users experience in each region, and list the cluster's problems",
 		About: `
-The figures cover the last 15 seconds. Symptoms come before their possible causes, and each
+CANNOT ENTER and CANNOT SPEAK count the people who have lately tried, and have not succeeded
+since. The times cover the last 15 seconds. Symptoms come before their possible causes, and each
 has a runbook. The command needs one core node that responds, but no quorum and no federation
 process. Without --check, it exits with 0 even if there are problems.`,
 		Examples: "barrage status\nbarrage status --check -o json",
@@ -64,24 +65,33 @@ func formatService(regions []experience.RegionService) string {
 
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "REGION\tSERVICE\tUSERS\tNEW CONNECTIONS\tREFUSED\tSHED\tMESSAGES ACCEPTED\tACK P90\tCHAT AGE P90")
+	fmt.Fprintln(table, "REGION\tSERVICE\tUSERS\tCANNOT ENTER\tCANNOT SPEAK\tACK P90\tCHAT AGE P90")
 	for _, region := range regions {
 		fmt.Fprintf(table, "%s\t%s\t", operator.Printable(region.Region), region.State)
 		if region.State == experience.Unknown && region.Users == 0 {
-			fmt.Fprintln(table, "-\t-\t-\t-\t-\t-\t-")
+			fmt.Fprintln(table, "-\t-\t-\t-\t-")
 			continue
 		}
 
-		accepted := "-"
-		if sent := region.Accepted + region.Failed; sent > 0 {
-			accepted = fmt.Sprintf("%d%%", 100*region.Accepted/sent)
-		}
-		fmt.Fprintf(table, "%d\t%d\t%d\t%d\t", region.Users, region.Entered, region.Refused, region.Shed)
-		fmt.Fprintf(table, "%s\t%s\t%s\n", accepted, formatMS(region.AckMS), formatMS(region.AgeMS))
+		fmt.Fprintf(table, "%d\t%s\t%s\t", region.Users, formatTurnout(region.Entering), formatTurnout(region.Speaking))
+		fmt.Fprintf(table, "%s\t%s\n", formatMS(region.AckMS), formatMS(region.AgeMS))
 	}
 
 	_ = table.Flush() // a strings.Builder never fails
 	return text.String() + "\n"
+}
+
+// formatTurnout returns a cell such as "7 of 20 (token)", or a dash if nobody has tried.
+func formatTurnout(people experience.Turnout) string {
+	if people.Tried == 0 {
+		return "-"
+	}
+
+	text := fmt.Sprintf("%d of %d", people.Failed, people.Tried)
+	if people.Failed > 0 && people.Refusal != "" {
+		text += " (" + operator.Printable(people.Refusal) + ")"
+	}
+	return text
 }
 
 func formatMS(ms uint32) string {

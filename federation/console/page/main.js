@@ -815,7 +815,7 @@ var watchRegions = (life) => new Source(
   () => get("v1/regions"),
   ({ problem }) => problem && `${capital(problem)}. This is the last known state.`
 );
-var TONES = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
+var TONES = { good: "good", degraded: "warn", idle: "plain", unknown: "plain" };
 function confirm(region2, verb, label, title, effect) {
   const obstacles = verb === "drain" ? region2.obstacles : [];
   const force = input({ type: "checkbox", required: true });
@@ -847,49 +847,46 @@ function controls(r) {
     r.state !== "lost" && button("Mark as lost", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose))
   );
 }
-function verdict(now, service) {
-  const health = now?.health ?? "unknown";
-  if (health === "down" || health === "degraded") return health;
-  if (service?.state === "degraded" || service?.state === "unknown") return service.state;
-  return health;
-}
-function acceptedPercent(service) {
-  if (!service) return null;
-  const sent = service.accepted + service.failed;
-  return sent ? Math.floor(100 * service.accepted / sent) : null;
+function turnout(people) {
+  if (!people?.tried) return number(null);
+  return [
+    `${number(people.failed)} of ${number(people.tried)}`,
+    people.failed > 0 && people.refusal && el("small", {}, people.refusal)
+  ];
 }
 function figures(r, now, reported) {
-  const unmeasured = reported?.state === "unknown" && reported.users === 0;
-  const service = unmeasured || now?.health === "down" ? void 0 : reported;
+  const service = reported?.state === "unknown" && reported.users === 0 ? void 0 : reported;
   return el(
     "dl",
     {},
-    figure("Users", number(service?.users ?? now?.clients)),
+    figure("Users", number(service?.users)),
+    figure("Cannot enter", turnout(service?.entering)),
+    figure("Cannot speak", turnout(service?.speaking)),
     figure("Messages/s", number(now?.published_per_s)),
-    figure("Messages accepted", number(acceptedPercent(service), " %")),
-    figure("New connections", number(service?.entered)),
-    figure("Refused", number(service?.refused)),
-    figure("Shed", number(service?.shed)),
-    figure("Ack p50", number(now?.latency_p50_ms, " ms")),
     figure("Ack p90", number(service?.ack_p90_ms, " ms")),
     figure("Chat age p90", number(service?.age_p90_ms, " ms")),
-    figure("Edges", number(now?.edges)),
+    figure(
+      "Edges",
+      reported ? `${reported.edges.filter((e) => e.state !== "unknown").length} of ${reported.edges.length}` : number(null)
+    ),
     figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
     figure("Shards led", number(r.leads))
   );
 }
-function card(r, now, service, drill) {
-  const health = verdict(now, service);
-  const onlyServiceIsUnknown = now?.health === "healthy" && health === "unknown";
+function card(r, now, summary, drill) {
+  const service = summary?.service.find((s) => s.region === r.name);
+  const problems = summary?.problems.filter((p) => p.region === r.name) ?? [];
+  const verdict = service?.state ?? "unknown";
+  const tone = verdict === "unknown" && problems.length > 0 ? "bad" : TONES[verdict];
   const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
   return el(
     "article",
-    { class: `region ${TONES[health]}`, "aria-label": r.name, "data-key": r.name, "data-health": health, "data-state": r.state },
+    { class: `region ${tone}`, "aria-label": r.name, "data-key": r.name, "data-service": verdict, "data-state": r.state },
     el(
       "header",
       {},
       el("h3", {}, r.name),
-      tag(health, TONES[health]),
+      tag(verdict, tone),
       drill && tag("drill", "warn"),
       tag(r.state, r.state === "active" ? "plain" : "accent")
     ),
@@ -898,8 +895,8 @@ function card(r, now, service, drill) {
       "ul",
       {},
       drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
-      now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
-      onlyServiceIsUnknown && el("li", {}, "Its service is unknown: an edge does not report, or none is attached."),
+      problems.map((p) => el("li", { class: "problem" }, capital([p.source, p.cause].filter(Boolean).join(": ")))),
+      service?.state === "unknown" && problems.length === 0 && el("li", {}, "None of its edges is known, or one is too old to report."),
       r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
       r.state === "draining" && el("li", {}, remaining)
     ),
@@ -907,9 +904,9 @@ function card(r, now, service, drill) {
   );
 }
 function regionsPanel(regions, { source }, status, drill) {
+  const summary = () => status.problem ? void 0 : status.data;
   const now = (r) => source.problem ? void 0 : source.data?.regions.find((a) => a.name === r.name);
-  const service = (r) => status.problem ? void 0 : status.data?.service.find((s) => s.region === r.name);
-  return panel("Regions", regions, (data2) => data2.regions.map((r) => card(r, now(r), service(r), drillIn(r, drill))), {
+  return panel("Regions", regions, (data2) => data2.regions.map((r) => card(r, now(r), summary(), drillIn(r, drill))), {
     kind: "regions",
     sources: [regions, source, status]
   });
@@ -923,8 +920,8 @@ var TONES2 = {
   not_recovered: "bad",
   inconclusive: "warn"
 };
-function limits({ verdict: verdict2, test_clients, findings }) {
-  if (verdict2 === "pending") return "The verdict and the whole timeline follow after the outage.";
+function limits({ verdict, test_clients, findings }) {
+  if (verdict === "pending") return "The verdict and the whole timeline follow after the outage.";
   if (findings.length === 0) return "No process has reported on this drill.";
   return !test_clients && "No test clients have reported, so lost messages and waits are not known. The command barrage drill measures them.";
 }
@@ -1754,11 +1751,11 @@ function spamRule(rule, label) {
     view: el("div", { class: "rule", role: "group", "aria-label": `Rule ${rule}` }, field(label, action), details2),
     read() {
       if (!action.value) return [];
-      const verdict2 = rule === "hits" && action.value === "block" ? void 0 : action.value;
+      const verdict = rule === "hits" && action.value === "block" ? void 0 : action.value;
       return [
         {
           rule,
-          action: verdict2,
+          action: verdict,
           limit: limit.value === "" ? void 0 : Number(limit.value),
           window_ms: toMs(span.value),
           mute_ms: toMs(mute.value),

@@ -5,21 +5,26 @@ import { capital, SECOND } from "../ui/format.ts";
 import { panel, Source } from "../ui/live.ts";
 import { note, table } from "../ui/parts.ts";
 
-/** What the users of a region experience. The counts cover the last 15 s. */
+/** The people who have lately tried to do something, and those of them who have not succeeded since. */
+export interface Turnout {
+  tried: number;
+  failed: number;
+  refusal?: string;
+}
+
+/** What the users of a region experience. A federation process of 0.5.0 sends no turnouts. */
 export interface RegionService {
   region: string;
   state: "idle" | "good" | "unknown" | "degraded";
   users: number;
-  entered: number;
-  refused: number;
-  shed: number;
-  accepted: number;
-  failed: number;
+  entering?: Turnout;
+  speaking?: Turnout;
   ack_p90_ms?: number;
   age_p90_ms?: number;
+  edges: { state: RegionService["state"] }[];
 }
 
-interface Summary {
+export interface Summary {
   service: RegionService[];
   survives: string;
   problems: { kind: string; region?: string; source?: string; cause: string; runbook: string }[];

@@ -1,4 +1,4 @@
-// The regions: their health, what their users experience, their state, and the dialogs that change the state.
+// The regions: what their users experience, their state, and the dialogs that change the state.
 import { change, get } from "../api.ts";
 import { may } from "../session.ts";
 import { ask } from "../ui/dialog.ts";
@@ -8,7 +8,7 @@ import { panel, Source } from "../ui/live.ts";
 import { button, buttons, check, field, figure, input, note, type Tone, tag } from "../ui/parts.ts";
 import type { Activity, RegionActivity } from "./activity.ts";
 import { type CurrentDrill, drillIn } from "./drills.ts";
-import type { RegionService, Status } from "./problems.ts";
+import type { RegionService, Status, Summary, Turnout } from "./problems.ts";
 
 export interface Region {
   name: string;
@@ -32,9 +32,9 @@ export const watchRegions = (life: AbortSignal): Regions =>
     ({ problem }) => problem && `${capital(problem)}. This is the last known state.`,
   );
 
-type Health = RegionActivity["health"];
+type Verdict = RegionService["state"];
 
-const TONES: Record<Health, Tone> = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
+const TONES: Record<Verdict, Tone> = { good: "good", degraded: "warn", idle: "plain", unknown: "plain" };
 
 function confirm(region: Region, verb: "drain" | "return" | "lose", label: string, title: string, effect: string) {
   const obstacles = verb === "drain" ? region.obstacles : [];
@@ -72,55 +72,55 @@ function controls(r: Region) {
   );
 }
 
-/** A region's single verdict: the worse of its health and of its service to users. */
-function verdict(now: RegionActivity | undefined, service: RegionService | undefined): Health {
-  const health = now?.health ?? "unknown";
-  if (health === "down" || health === "degraded") return health;
-  if (service?.state === "degraded" || service?.state === "unknown") return service.state;
-  return health;
-}
-
-function acceptedPercent(service: RegionService | undefined) {
-  if (!service) return null;
-  const sent = service.accepted + service.failed;
-  return sent ? Math.floor((100 * service.accepted) / sent) : null;
+/** As in "7 of 20", with the commonest refusal below. */
+function turnout(people: Turnout | undefined) {
+  if (!people?.tried) return number(null);
+  return [
+    `${number(people.failed)} of ${number(people.tried)}`,
+    people.failed > 0 && people.refusal && el("small", {}, people.refusal),
+  ];
 }
 
 function figures(r: Region, now: RegionActivity | undefined, reported: RegionService | undefined) {
-  // Without any report, a zero would look like a measurement. The last reports of a region that is down are out of date.
-  const unmeasured = reported?.state === "unknown" && reported.users === 0;
-  const service = unmeasured || now?.health === "down" ? undefined : reported;
+  // Without any report, a zero would look like a measurement.
+  const service = reported?.state === "unknown" && reported.users === 0 ? undefined : reported;
 
   return el(
     "dl",
     {},
-    figure("Users", number(service?.users ?? now?.clients)),
+    figure("Users", number(service?.users)),
+    figure("Cannot enter", turnout(service?.entering)),
+    figure("Cannot speak", turnout(service?.speaking)),
     figure("Messages/s", number(now?.published_per_s)),
-    figure("Messages accepted", number(acceptedPercent(service), " %")),
-    figure("New connections", number(service?.entered)),
-    figure("Refused", number(service?.refused)),
-    figure("Shed", number(service?.shed)),
-    figure("Ack p50", number(now?.latency_p50_ms, " ms")),
     figure("Ack p90", number(service?.ack_p90_ms, " ms")),
     figure("Chat age p90", number(service?.age_p90_ms, " ms")),
-    figure("Edges", number(now?.edges)),
+    figure(
+      "Edges",
+      reported ? `${reported.edges.filter((e) => e.state !== "unknown").length} of ${reported.edges.length}` : number(null),
+    ),
     figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
     figure("Shards led", number(r.leads)),
   );
 }
 
-function card(r: Region, now: RegionActivity | undefined, service: RegionService | undefined, drill: string | undefined) {
-  const health = verdict(now, service);
-  const onlyServiceIsUnknown = now?.health === "healthy" && health === "unknown";
+/** summary is undefined while there is no fresh one. */
+function card(r: Region, now: RegionActivity | undefined, summary: Summary | undefined, drill: string | undefined) {
+  const service = summary?.service.find((s) => s.region === r.name);
+  const problems = summary?.problems.filter((p) => p.region === r.name) ?? [];
+
+  const verdict = service?.state ?? "unknown";
+  // An upgrade also makes the service unknown, but it causes no problem.
+  const tone = verdict === "unknown" && problems.length > 0 ? "bad" : TONES[verdict];
+
   const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
   return el(
     "article",
-    { class: `region ${TONES[health]}`, "aria-label": r.name, "data-key": r.name, "data-health": health, "data-state": r.state },
+    { class: `region ${tone}`, "aria-label": r.name, "data-key": r.name, "data-service": verdict, "data-state": r.state },
     el(
       "header",
       {},
       el("h3", {}, r.name),
-      tag(health, TONES[health]),
+      tag(verdict, tone),
       drill && tag("drill", "warn"),
       tag(r.state, r.state === "active" ? "plain" : "accent"),
     ),
@@ -129,8 +129,10 @@ function card(r: Region, now: RegionActivity | undefined, service: RegionService
       "ul",
       {},
       drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
-      now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
-      onlyServiceIsUnknown && el("li", {}, "Its service is unknown: an edge does not report, or none is attached."),
+      problems.map((p) => el("li", { class: "problem" }, capital([p.source, p.cause].filter(Boolean).join(": ")))),
+      service?.state === "unknown" &&
+        problems.length === 0 &&
+        el("li", {}, "None of its edges is known, or one is too old to report."),
       r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
       r.state === "draining" && el("li", {}, remaining),
     ),
@@ -139,10 +141,10 @@ function card(r: Region, now: RegionActivity | undefined, service: RegionService
 }
 
 export function regionsPanel(regions: Regions, { source }: Activity, status: Status, drill: CurrentDrill) {
-  // Without a fresh report, health is unknown: a card must not stay green.
+  // Without a fresh status, the service is unknown: a card must not stay green.
+  const summary = () => (status.problem ? undefined : status.data);
   const now = (r: Region) => (source.problem ? undefined : source.data?.regions.find((a) => a.name === r.name));
-  const service = (r: Region) => (status.problem ? undefined : status.data?.service.find((s) => s.region === r.name));
-  return panel("Regions", regions, (data) => data.regions.map((r) => card(r, now(r), service(r), drillIn(r, drill))), {
+  return panel("Regions", regions, (data) => data.regions.map((r) => card(r, now(r), summary(), drillIn(r, drill))), {
     kind: "regions",
     sources: [regions, source, status],
   });

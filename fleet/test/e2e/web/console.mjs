@@ -238,22 +238,23 @@ await run(async () => {
     await limited.context().close();
   });
   await step("a region whose users suffer is degraded, although its machines are healthy", async () => {
-    const service = { region: "eu", state: "degraded", users: 7, entered: 1, refused: 2, shed: 3, accepted: 3, failed: 1 };
+    const entering = { tried: 4, failed: 0 };
+    const speaking = { tried: 7, failed: 6, refusal: "forbidden" };
+    const service = { region: "eu", state: "degraded", users: 7, entering, speaking, edges: [{ state: "degraded" }] };
     await page.route("**/v1/problems", (route) => route.fulfill({ json: { service: [service], survives: "", problems: [] } }));
     await go(page, "Overview");
 
-    await says(regionFigure(page, "eu", "Shed"), /^3$/);
-    await says(regionFigure(page, "eu", "Messages accepted"), /^75 %$/);
-    assert.equal(await region(page, "eu").getAttribute("data-health"), "degraded");
+    await says(regionFigure(page, "eu", "Cannot enter"), /^0 of 4$/);
+    assert.equal(await regionFigure(page, "eu", "Cannot speak").innerText(), "6 of 7\nforbidden");
+    assert.equal(await region(page, "eu").getAttribute("data-service"), "degraded");
     await page.unroute("**/v1/problems");
   });
   await step("a region that goes off the network turns red, and its clients are not counted", async () => {
     await go(page, "Overview");
     await member(ap, "lobby", "cy");
     await clients(page, /^3$/);
-    await region(page, "ap", "[data-health=healthy]").waitFor();
+    await region(page, "ap", "[data-service=good]").waitFor();
     await says(regionFigure(page, "ap", "Users"), /^1$/);
-    await says(regionFigure(page, "ap", "New connections"), /^\d+$/);
     await looksRight(page, "overview");
     await button(page, "Start a drill").click();
     await page.getByLabel("Target").selectOption("ap");
@@ -263,7 +264,7 @@ await run(async () => {
       await dialog(page).locator("form[aria-busy]").waitFor({ state: "detached" });
       assert.deepEqual(await dialog(page).getByRole("alert").allTextContents(), []);
     });
-    await says(region(page, "ap", ".bad"), /^down$/);
+    await says(region(page, "ap", ".bad"), /^unknown$/);
     await says(region(page, "ap", ".bad"), "This is a drill");
     assert.equal(await region(page, "eu").getByText("drill").count(), 0);
     await clients(page, /^2$/);
@@ -281,7 +282,7 @@ await run(async () => {
     await wake();
     await all("stale");
     await says(panel(page, "Traffic"), "The server cannot be reached");
-    assert.equal(await page.locator("[data-health=healthy]").count(), 0);
+    assert.equal(await page.locator("[data-service=good]").count(), 0);
     await looksRight(page, "stale");
     proxy.intercept = undefined;
     await wake();

@@ -1,0 +1,31 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
+)
+
+func TestTableCountsPeople(t *testing.T) {
+	regions := []experience.RegionService{
+		{Region: "ap", Figures: experience.Figures{State: experience.Unknown}},
+		{Region: "eu", Figures: experience.Figures{
+			State: experience.Degraded, Users: 224,
+			Entering: experience.Turnout{Tried: 30},
+			Speaking: experience.Turnout{Tried: 224, Failed: 224, Refusal: "forbidden"},
+		}},
+		{Region: "us", Figures: experience.Figures{State: experience.Good, Users: 4, AckMS: 200, AgeMS: 300}},
+	}
+
+	got := formatService(regions)
+
+	want := `REGION  SERVICE   USERS  CANNOT ENTER  CANNOT SPEAK            ACK P90  CHAT AGE P90
+ap      unknown   -      -             -                       -        -
+eu      degraded  224    0 of 30       224 of 224 (forbidden)  -        -
+us      good      4      -             -                       200ms    300ms
+
+`
+	if got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
