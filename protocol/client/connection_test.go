@@ -162,6 +162,29 @@ func TestBackOffEndsOnlyWithAStableConnection(t *testing.T) {
 	})
 }
 
+// A tab with a cached, expired token is refused by every edge, each time with a short hint and other endpoints.
+func TestBackOffGrowsDespiteHints(t *testing.T) {
+	for _, endpoints := range [][]string{{edgeA}, {edgeA, edgeB}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := clienttest.New()
+			c := dial(t, s, func(cfg *client.Config) { cfg.Rand = func() float64 { return 1 } })
+			refusal := clienttest.CloseFrame(protocol.CloseTokenExpired, &wire.Reconnect{WaitMaxMs: 500, Endpoints: endpoints})
+			s.Do(func() { s.Connect = func(string, *wire.Connect) *wire.ServerFrame { return refusal } })
+
+			s.Push(edgeA, refusal)
+			settle(time.Millisecond)
+			if got := c.State().Retry; got != 500*time.Millisecond {
+				t.Errorf("the first wait is %v, want the hint", got)
+			}
+
+			settle(100 * time.Second)
+			if got, most := len(s.Dials()), 13*len(endpoints); got > most {
+				t.Errorf("%d attempts in 100 s on %v, want at most %d", got, endpoints, most)
+			}
+		})
+	}
+}
+
 // Without this rule, the clients of an edge that accepts them but soon loses them would
 // return to it for ever, above all if it names itself as the next endpoint. That happens
 // behind a balancer with one address for all edges of a region.

@@ -377,7 +377,7 @@ func (c *Client) promoteLocked(now time.Time) {
 func (c *Client) wasStableLocked(conn *connection) bool {
 	stable := time.Since(conn.since) >= stableAfter
 	if stable {
-		c.retry.rounds = 0
+		c.retry = backoff{}
 		c.shortConnections = 0
 		c.routes.unstable = nil
 	}
@@ -434,7 +434,7 @@ func (c *Client) lostLocked(conn *connection) {
 // where to dial next, or to give up. atOnce means that some endpoints were not tried in
 // this round.
 func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
-	wait := time.Duration(-1) // negative until a wait is chosen
+	hinted := time.Duration(-1) // negative: the server has named no wait
 	if closed, ok := errors.AsType[*closedError](err); ok {
 		code := closed.Err.Code
 		// protocol.Code documents these ranges of codes.
@@ -453,23 +453,29 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 		c.routes.prefer(closed.hint.GetEndpoints()...)
 		switch {
 		case closed.hint.GetWaitMaxMs() > 0:
-			wait = c.hintedWait(closed.hint)
+			hinted = c.hintedWait(closed.hint)
 		case closed.Err.RetryAfter > 0:
-			wait = c.jittered(time.Duration(closed.Err.RetryAfter) * time.Millisecond)
+			hinted = c.jittered(time.Duration(closed.Err.RetryAfter) * time.Millisecond)
+		}
+
+		// A refusal reorders the endpoints, so their position does not show when a round is over.
+		if atOnce {
+			atOnce = !c.retry.refusalEndsRound(len(c.routes.urls))
 		}
 	}
 	if errors.Is(err, errSilent) {
 		c.routes.avoid(endpoint)
 	}
 
+	// The server sets the pace of a move. Otherwise its hint is only a minimum, as it cannot know how often we have failed.
+	wait := max(hinted, 0)
+	isPacedMove := hinted >= 0 && c.current != nil
 	switch {
-	case wait >= 0: // the server has chosen it
-	case atOnce:
-		wait = 0
+	case isPacedMove, atOnce:
 	case transport.IsRefused(err):
-		wait = c.retry.afterRefusal(c.cfg.Rand)
+		wait = max(wait, c.retry.afterRefusal(c.cfg.Rand))
 	default:
-		wait = c.retry.next(c.cfg.Rand)
+		wait = max(wait, c.retry.next(c.cfg.Rand))
 	}
 
 	if c.current != nil {

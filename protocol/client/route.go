@@ -105,7 +105,14 @@ const (
 
 // backoff is full-jitter exponential back-off.
 type backoff struct {
-	rounds int
+	rounds   int
+	refusals int // attempts that an edge has answered with a close frame
+}
+
+// refusalEndsRound counts a refusal. A round has as many of them as there are endpoints.
+func (b *backoff) refusalEndsRound(endpoints int) bool {
+	b.refusals++
+	return b.refusals%endpoints == 0
 }
 
 func (b *backoff) next(rand func() float64) time.Duration {

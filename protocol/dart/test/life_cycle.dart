@@ -65,6 +65,16 @@ $_probe
 {"wait":30000}
 {"cut":true}
 {"client":{"heartbeat_trial":{"silence_ms":30000,"outlived":null}},"on":1,"within":[0,1000]}''')),
+  'the backoff grows although each refusal has a short hint': _adaptive((p) {
+    const refusal =
+        '{"server":{"close":{"code":4200,"name":"token_expired","reconnect":{"wait_max_ms":500}}}}';
+    final began = now();
+    for (var i = 0; i < 20; i++) {
+      p.script('$refusal\n{"dial":true,"within":[0,30010]}');
+      p.script('{"client":{"connect":{}}}');
+    }
+    expect(now() - began > 20000, true);
+  }),
   'the foreground ends a backoff': _adaptive((p) => p.script('''
 $_lock
 {"down":true}

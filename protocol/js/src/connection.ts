@@ -238,6 +238,7 @@ export class Connection implements Link {
     this.outbox.setUser(user);
     this.calls.setUser(user);
 
+    if (this.session) this.dialer.disconnected(this.session);
     this.oldSession?.end();
     this.oldSession = this.session;
     this.session = session;
@@ -274,7 +275,7 @@ export class Connection implements Link {
 
   /** After a session or an attempt has failed, plans the next attempt or gives up. */
   private failed(session: Session, error: BarrageError, hint?: Frame["reconnect"]): void {
-    const delay = this.dialer.failed(session, error, hint);
+    const delay = this.dialer.failed(session, error, !!this.session, hint);
     this.tokens.drop();
     this.tokens.refused ||= needsNewToken(error);
 

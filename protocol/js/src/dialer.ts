@@ -54,9 +54,10 @@ export class Dialer {
   private overtaken = 0;
   /** Attempts since discovery was asked, or since the last success. */
   private dialsSinceDiscovery = 0;
-  /** The earliest time for the next attempt, and whether the server chose it. */
+  /** The earliest time for the next attempt. */
   private dialAt = 0;
-  private serverChoseDelay = false;
+  /** The end of the wait that the server has asked for. `wake` does not shorten it. */
+  private notBefore = 0;
   /** The backoff after edges that were disconnected from core, and its end. It applies only while there is a session. */
   private searchDelay = minSearchBackoff;
   private searchAt = 0;
@@ -102,7 +103,7 @@ export class Dialer {
     if (this.homeAt) this.homeAt = after(failbackAfter);
   }
 
-  /** The current session has ended. */
+  /** The current session has ended, or another has replaced it. */
   disconnected(session: Session): void {
     if (now() - session.startedAt > stableAfter) this.failures = 0;
   }
@@ -126,7 +127,7 @@ export class Dialer {
   }
 
   /** Plans the next attempt after a session or an attempt has failed. Returns the delay. */
-  failed(session: Session, error: BarrageError, hint: Frame["reconnect"] = {}): number {
+  failed(session: Session, error: BarrageError, isMoving: boolean, hint: Frame["reconnect"] = {}): number {
     // An attempt in progress may still succeed first.
     if (this.newest?.endpoint && this.newest !== session) this.slower.push(this.newest);
     else this.endAttempts(session);
@@ -140,8 +141,11 @@ export class Dialer {
 
     const { retryAfter = 0 } = error;
     const { waitMin = retryAfter, waitMax = 2 * retryAfter } = hint;
-    this.serverChoseDelay = waitMax > 0;
-    const delay = this.serverChoseDelay ? between(waitMin, waitMax) : this.backoff();
+    const hinted = between(waitMin, waitMax);
+    this.notBefore = now() + hinted;
+
+    // The server sets the pace of a move. Otherwise its hint is only a minimum, as it cannot know how often we have failed.
+    const delay = isMoving && waitMax > 0 ? hinted : Math.max(hinted, this.backoff());
     this.failures++;
     this.dialAt = now() + delay;
     return delay;
@@ -164,12 +168,12 @@ export class Dialer {
   /** Makes no attempts until `wake` or `restart`. */
   suspend(): void {
     this.dialAt = never;
-    this.serverChoseDelay = false;
+    this.notBefore = 0;
   }
 
   /** Tries again soon. There is jitter, since all clients wake when a network comes back. */
   wake(): void {
-    if (!this.serverChoseDelay) this.dialAt = Math.min(this.dialAt, now() + between(0, maxWakeDelay));
+    this.dialAt = Math.min(this.dialAt, Math.max(this.notBefore, now() + between(0, maxWakeDelay)));
   }
 
   restart(): void {

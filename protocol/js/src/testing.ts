@@ -152,9 +152,10 @@ export function createServer(options: ServerOptions = {}): FakeServer {
       }),
 
     refuse(command, code, { times = 1, retryAfter = 0, message = "refused by the test" } = {}) {
+      const reconnect = retryAfter ? { wait_min_ms: retryAfter, wait_max_ms: retryAfter } : undefined;
       const reply =
         command === "connect"
-          ? closing(numberOf(code, "close"), message)
+          ? closing(numberOf(code, "close"), message, reconnect)
           : refusal(numberOf(code, "error"), message, { retry_after_ms: retryAfter });
       for (let i = 0; i < times; i++) service.refusals.push({ command, reply });
     },

@@ -54,6 +54,17 @@ test("the backoff grows while nothing responds, and ends when the device wakes",
   assert.equal(room.state.phase, "joined");
 });
 
+test("the backoff grows although each refusal has a short hint", async (t) => {
+  const { server, client, pass } = setup(t);
+  server.refuse("connect", "edge_full", { times: 1000, retryAfter: 400 });
+  client().room("lobby");
+
+  await pass(100_000, 20);
+
+  const tries = server.dials.length;
+  assert.ok(tries > 7 && tries < 30, `${tries} attempts in 100 s`);
+});
+
 test("the next endpoint is tried at once", async (t) => {
   const { server, client, pass } = setup(t);
   server.down(eu);

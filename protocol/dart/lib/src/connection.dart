@@ -64,10 +64,11 @@ class Connection {
 
   /// Skips the backoff, if there is no session.
   void wake() {
-    if (session != null || state is Closed || now() < _notBefore) return;
+    if (session != null || state is Closed) return;
+    final hinted = _notBefore - now();
     _dialer
       ..failures = 0
-      ..start(between(0, _maxWakeDelay));
+      ..start(hinted > 0 ? hinted : between(0, _maxWakeDelay));
   }
 
   /// Whether the application has closed the client, which is final.
@@ -218,7 +219,7 @@ class Connection {
     if (session != null && error.status == _noCoreStatus) _dialer.slowSearch();
     _endpoints.prefer(ended.redirect?.endpoints ?? []);
     _notBefore = now() + (ended.redirect?.delay ?? 0);
-    _dialer.retry(ended.redirect?.delay);
+    _dialer.retry(delay: ended.redirect?.delay, isMoving: session != null);
     _report(error);
   }
 }

@@ -63,11 +63,15 @@ class Dialer {
     _searchAt = 0;
   }
 
-  /// Tries again, after the server's [delay] or a backoff that doubles with each
-  /// round through the endpoints.
-  void retry([int? delay]) {
+  /// Tries again after a backoff that doubles with each round through the
+  /// endpoints, or after the server's [delay] if that is longer. During a move,
+  /// the server alone sets the pace.
+  void retry({int? delay, bool isMoving = false}) {
     final round = failures++ ~/ max(1, _endpoints.all.length);
-    start(delay ?? between(0, backoff(_minBackoff, _maxBackoff, round)));
+    if (isMoving && delay != null) return start(delay);
+
+    final own = between(0, backoff(_minBackoff, _maxBackoff, round));
+    start(max(delay ?? 0, own));
   }
 
   void succeeded(Session session, String region) {
