@@ -476,7 +476,7 @@ func (e *Edge) ReadyForClients() error { return cmp.Or(e.readyForRequests(), e.R
 
 // health returns the checks for the ports of clients and of the server API.
 func (e *Edge) health() api.Health {
-	return api.Health{Ready: e.readyForRequests, Clients: e.ReadyForClients, Readable: func() error {
+	return api.Health{Writable: e.readyForRequests, Clients: e.ReadyForClients, Readable: func() error {
 		err := e.readyForRequests()
 		if errors.As(err, new(errLost)) {
 			return nil

@@ -295,7 +295,7 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
 	} else {
-		e.health().Register(mux)
+		e.health().RegisterForClients(mux)
 	}
 
 	l.server = transport.NewHTTPServerWithPost(mux, tracks.DPlayerPath)

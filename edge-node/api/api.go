@@ -75,7 +75,7 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, he
 		return nil, fmt.Errorf("describe the API: %w", err)
 	}
 
-	health.Register(a.mux)
+	health.registerForBackEnds(a.mux)
 	a.mux.HandleFunc("GET /v1/openapi.json", a.serveDocument)
 	a.mux.HandleFunc("/", a.serveUnknown)
 	return a, nil

@@ -8,17 +8,24 @@ import (
 // Health answers load balancers that check the port that they forward to. Its functions return why
 // the edge should get no requests, or nil.
 type Health struct {
-	Ready func() error
+	// Readable passes while clients can at least read. Many balancers stop all traffic if no edge passes, so
+	// it must not fail on all edges when core loses its quorum.
+	Readable func() error
+	// Writable also fails while core does not accept this edge's messages.
+	Writable func() error
 	// Clients also fails while the region is drained.
 	Clients func() error
-	// Readable is for the path /, which GKE checks. That balancer stops all traffic if no edge
-	// passes, so this must not fail on all edges when core loses its quorum.
-	Readable func() error
 }
 
-// Register adds the paths /readyz, /readyz/clients and /.
-func (h Health) Register(mux *http.ServeMux) {
-	mux.Handle("GET /readyz", serveCheck(h.Ready))
+// RegisterForClients adds the paths /readyz, /readyz/clients and / to a port for clients. An edge that cannot write
+// passes /readyz there, because it sends its clients to better edges by itself.
+func (h Health) RegisterForClients(mux *http.ServeMux) { h.register(mux, h.Readable) }
+
+// registerForBackEnds adds the same paths to the server API. Only its balancer can send a back end to another edge.
+func (h Health) registerForBackEnds(mux *http.ServeMux) { h.register(mux, h.Writable) }
+
+func (h Health) register(mux *http.ServeMux, ready func() error) {
+	mux.Handle("GET /readyz", serveCheck(ready))
 	mux.HandleFunc("GET /readyz/clients", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Access-Control-Allow-Origin", "*") // pages time it to find the nearest region
 		if r.URL.Query().Has("last") {
