@@ -214,6 +214,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	// A drill takes this node off the network through this switch.
 	network := &outage.Switch{}
 	ln = network.Listener(ln)
+	undisturbedDial := opts.Dial
 	opts.Dial = network.Dial(opts.Dial)
 	place.dial = cfg.Dial.Dial(opts.Dial)
 
@@ -230,6 +231,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		Heartbeat: cfg.Heartbeat, LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return levelPinReason(cfg.LevelHold) },
 		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
 		Overrides:    cfg.Dial, AddressFile: filepath.Join(cfg.Data, addressbook.FileName),
+		UndisturbedDial: undisturbedDial, Spare: network.Spare,
 		Monitor: monitor, Displace: cfg.Displace, RestoredOver: c.member.RestoredOver,
 	}, opts.Log, opts.Registry)
 	if err != nil {
@@ -265,7 +267,9 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	c.wg.Go(func() { c.keepMembership(lifetime, outdated) })
 	c.wg.Go(func() { c.watchPlace(lifetime, place, outdated) })
 	c.wg.Go(func() {
-		network.Follow(lifetime, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
+		network.Follow(lifetime, outage.Process{
+			Region: cfg.Region, Part: rpc.PartCore, Name: self.GetId(), Watch: c.State, Now: c.controlTime, Supervise: server.Drills().Supervise, Log: opts.Log,
+		})
 	})
 
 	c.log.Info("core node serves", "node", self.GetId(), "region", self.GetRegion(), "address", c.address, "shards", len(c.node.Shards())-1)
@@ -303,6 +307,9 @@ func (c *Core) Failed() <-chan error { return c.fatal }
 
 // State returns the newest control state that this node has, and a channel that is closed when there is a newer one.
 func (c *Core) State() (*rpc.ControlState, <-chan struct{}) { return c.server.State() }
+
+// Drill returns what this node knows of the newest drill.
+func (c *Core) Drill() *rpc.DrillState { return c.server.Drills().State() }
 
 // Addresses returns what this node knows about the addresses of the others, for the other parts of its process.
 func (c *Core) Addresses() *addressbook.Book { return c.server.Addresses() }

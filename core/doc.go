@@ -47,6 +47,7 @@
 //	impact    what a change of the policies does to rooms, and whether it needs a confirmation
 //	layout    splitting shards and moving replicas; plan decides what the placements need
 //	recovery  replacing a shard that has lost its quorum
+//	drills    aborting a drill, for an operator or because a quorum is lost
 //	directory the leaders and replicas of the shards that this node does not have
 //	task      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
 //	traffic   whether the leaders respond to what this node forwards

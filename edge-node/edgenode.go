@@ -333,11 +333,7 @@ func (e *Edge) startBackgroundTasks(ctx context.Context, memoryMonitor *overload
 	e.cancel = cancel
 	e.background.Go(func() { memoryMonitor.Run(lifetime) })
 	e.background.Go(func() { e.capacity.Run(lifetime, e.hub, e.sessions.Count, memoryMonitor.Used) })
-	e.background.Go(func() {
-		changed := e.core.Watch()
-		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
-		e.outage.Follow(lifetime, e.cfg.Region, rpc.PartEdge, e.cfg.Name, watch, e.core.ControlTime, opts.Log)
-	})
+	e.background.Go(func() { e.followDrills(lifetime, opts.Dial) })
 	e.background.Go(func() { e.sweep(lifetime) })
 	e.background.Go(func() { e.overload.Watch(lifetime, e.hub.Delay, opts.Log) })
 
@@ -346,6 +342,19 @@ func (e *Edge) startBackgroundTasks(ctx context.Context, memoryMonitor *overload
 	figures.Delivered = e.hub.Deliveries()
 	e.background.Go(func() { activity.Run(lifetime, figures, e.reporter.Send) })
 	e.background.Go(func() { e.reportProblems(lifetime, problems, opts.Problems) })
+}
+
+// followDrills takes part in drills until ctx ends. dial is Options.Dial, which drills do not disturb.
+func (e *Edge) followDrills(ctx context.Context, dial dialer.Dial) {
+	if dial == nil {
+		dial = dialer.TCP
+	}
+	changed := e.core.Watch()
+	e.outage.Follow(ctx, outage.Process{
+		Region: e.cfg.Region, Part: rpc.PartEdge, Name: e.cfg.Name, Now: e.core.ControlTime, Log: e.log,
+		Watch:     func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed },
+		Supervise: func(ctx context.Context, d *rpc.Drill, confirm func()) { e.core.SuperviseDrill(ctx, dial, d, confirm) },
+	})
 }
 
 // startServices starts the parts that serve clients and applications' servers.

@@ -105,6 +105,9 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_ReportDrill_FullMethodName:    {pki.Operator, pki.Federation},
 	rpc.Operator_GetDrills_FullMethodName:      {pki.Operator, pki.Federation},
 
+	rpc.Operator_AbortDrill_FullMethodName: {pki.Operator, pki.Federation},
+	rpc.Drills_Check_FullMethodName:        {pki.Operator, pki.Core, pki.Edge},
+
 	rpc.Backups_History_FullMethodName: {pki.Operator, pki.Backup},
 	rpc.Backups_Begin_FullMethodName:   {pki.Operator, pki.Backup},
 	rpc.Backups_Take_FullMethodName:    {pki.Operator, pki.Backup},

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"math"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -109,8 +108,7 @@ func (o operatorService) ClusterStatus(ctx context.Context, _ *rpc.StatusRequest
 	survey.SortNodes(out.Nodes)
 	out.State = survey.WithWorkingEdges(out.State, survey.WithRelayed(out).GetNodes())
 
-	now, _ := o.s.shards.Control().Time()
-	out.DrillLeftMs = new(uint32(min(max(rpc.DrillEnd(out.State.GetDrill())-now, 0), math.MaxUint32)))
+	out.DrillLeftMs, out.DrillAborted = o.s.drillStatus(out.State.GetDrill())
 	return out, nil
 }
 
@@ -209,12 +207,4 @@ func (o operatorService) Audit(_ context.Context, req *rpc.AuditRequest) (*rpc.A
 // SetRegion changes the state of a region.
 func (o operatorService) SetRegion(ctx context.Context, req *rpc.PutRegion) (*rpc.ControlResult, error) {
 	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutRegion{PutRegion: proto.CloneOf(req)}})
-}
-
-// StartDrill isolates a part of the cluster from the network for a limited time.
-func (o operatorService) StartDrill(ctx context.Context, req *rpc.PutDrill) (*rpc.ControlResult, error) {
-	if err := o.s.checkDrill(ctx, req.GetDrill()); err != nil {
-		return call.Refusal(protocol.Forbidden, err.Error()), nil
-	}
-	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutDrill{PutDrill: proto.CloneOf(req)}})
 }

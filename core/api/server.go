@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/core/directory"
+	"github.com/barrage-im/barrage/core/drills"
 	"github.com/barrage-im/barrage/core/events"
 	"github.com/barrage-im/barrage/core/feed"
 	"github.com/barrage-im/barrage/core/health"
@@ -57,6 +58,10 @@ type Config struct {
 	Extension   *port.Extension // may be nil
 	// Dial opens connections to other nodes; nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// UndisturbedDial is Dial without the faults of drills; nil means TCP.
+	UndisturbedDial dialer.Dial
+	// Spare exempts the accepted connection from an address from the faults of drills.
+	Spare func(remote net.Addr)
 	// Overrides has the addresses to dial instead of advertised ones.
 	Overrides addressbook.Overrides
 	// AddressFile keeps the last working addresses of the other nodes; empty: they are not saved.
@@ -105,6 +110,7 @@ type Server struct {
 	tracing   *tracing.Recorder
 	lanes     *lane.Router
 	members   *members.Manager
+	drills    *drills.Supervisor
 	health    *health.Monitor
 	startup   *health.Startup
 	feeds     *feed.Server
@@ -132,6 +138,9 @@ type Server struct {
 func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, err error) {
 	if cfg.Dial == nil {
 		cfg.Dial = dialer.TCP
+	}
+	if cfg.UndisturbedDial == nil {
+		cfg.UndisturbedDial = dialer.TCP
 	}
 	cfg.Clock = cfg.Clock.OrSystem()
 	s := &Server{
@@ -175,6 +184,13 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		},
 	}, s.shards, s.peers, s.control, log)
 
+	s.drills = drills.New(drills.Config{
+		Actor: self, Status: s.status,
+		Dial: func(address string) (*grpc.ClientConn, error) {
+			return peers.Dial(address, cfg.Credentials, s.Addresses().Dial(cfg.UndisturbedDial), ownCluster...)
+		},
+	}, s.shards, s.control, log)
+
 	s.lanes = lane.NewRouter(s.ctx, lane.Config{
 		Node: cfg.Self.GetId(), Shards: s.directory, Conn: s.peers.Conn, Traffic: s.traffic, SubmitTraced: s.tracing.Submit,
 	}, log, reg)
@@ -193,6 +209,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	rpc.RegisterOperatorServer(s.port, operatorService{s: s})
 	rpc.RegisterEventsServer(s.port, eventsService{s: s})
 	rpc.RegisterBackupsServer(s.port, backupService{s: s, run: rand.Text()[:runLength]})
+	rpc.RegisterDrillsServer(s.port, drillsService{s: s})
 	rpc.RegisterActivityServer(s.port, s.activity)
 	return s, nil
 }
@@ -215,6 +232,7 @@ func (s *Server) Start(node *replica.Node) {
 	s.wg.Go(func() { s.directory.Run(s.ctx) })
 	s.wg.Go(func() { s.followDirectory(s.ctx) })
 	s.wg.Go(func() { s.staffReads.Run(s.ctx) })
+	s.wg.Go(func() { s.drills.Run(s.ctx) })
 	s.wg.Go(func() { s.clocks.Run(s.ctx) })
 	s.wg.Go(func() { s.cfg.Monitor.Run(s.ctx, nil) })
 	s.wg.Go(func() { s.followShares(s.ctx) })

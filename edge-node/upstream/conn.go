@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
 )
 
@@ -59,7 +60,7 @@ type conns struct {
 // always new, so that the name is resolved again.
 func (c *Client) connect(target string) (*conn, error) {
 	if !mesh.Target(target) {
-		cc, err := c.dial(target)
+		cc, err := c.dial(target, c.cfg.Dial)
 		return &conn{ClientConn: cc, users: 1}, err
 	}
 
@@ -69,7 +70,7 @@ func (c *Client) connect(target string) (*conn, error) {
 		return kept, nil
 	}
 
-	cc, err := c.dial(target)
+	cc, err := c.dial(target, c.cfg.Dial)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func (c *conns) close() {
 	}
 }
 
-func (c *Client) dial(target string) (*grpc.ClientConn, error) {
+func (c *Client) dial(target string, dial dialer.Dial) (*grpc.ClientConn, error) {
 	opts := []grpc.DialOption{
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: minBackoff, Multiplier: 1.6, MaxDelay: maxBackoff}, MinConnectTimeout: connectTimeout}),
 		c.cluster.DialOption(),
@@ -103,12 +104,12 @@ func (c *Client) dial(target string) (*grpc.ClientConn, error) {
 			return nil, fmt.Errorf("create credentials for the mesh: %w", err)
 		}
 		opts = append(opts, grpc.WithTransportCredentials(creds))
-		return grpc.NewClient(target, append(opts, grpc.WithContextDialer(c.cfg.Dial))...)
+		return grpc.NewClient(target, append(opts, grpc.WithContextDialer(dial))...)
 	}
 
 	opts = append(opts, grpc.WithTransportCredentials(c.cfg.Credentials), grpc.WithDisableServiceConfig(),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return c.addresses.Dial(c.cfg.Dial)(ctx, target)
+			return c.addresses.Dial(dial)(ctx, target)
 		}))
 	return grpc.NewClient("passthrough:///"+target, opts...)
 }

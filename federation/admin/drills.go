@@ -13,6 +13,7 @@ type drillStatus struct {
 	Running bool           `json:"running"`
 	LeftMS  uint32         `json:"left_ms" doc:"about how long it still lasts"`
 	Drill   *service.Drill `json:"drill,omitempty" doc:"absent: there has never been one"`
+	Aborted string         `json:"aborted,omitempty" doc:"why it was aborted; absent: it was not"`
 }
 
 func (a *API) showDrill(ctx context.Context, _ *nothing) (*drillStatus, error) {
@@ -23,7 +24,7 @@ func (a *API) showDrill(ctx context.Context, _ *nothing) (*drillStatus, error) {
 	if st.DrillLeftMs == nil {
 		return nil, coreTooOld()
 	}
-	out := &drillStatus{Running: st.GetDrillLeftMs() > 0, LeftMS: st.GetDrillLeftMs()}
+	out := &drillStatus{Running: st.GetDrillLeftMs() > 0, LeftMS: st.GetDrillLeftMs(), Aborted: st.GetDrillAborted()}
 	if d := st.GetState().GetDrill(); d != nil {
 		out.Drill = new(service.OfDrill(d))
 	}
@@ -57,15 +58,11 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 
 // endDrill may be repeated: without a running drill, it only returns the last one.
 func (a *API) endDrill(ctx context.Context, _ *nothing) (*drillStatus, error) {
-	current, err := a.showDrill(ctx, nil)
-	if err != nil || !current.Running {
-		return current, err
-	}
-
-	err = service.EndDrill(ctx, a.core, *current.Drill)
+	_, err := service.AbortDrill(ctx, a.core)
 	if service.IsConflict(err, service.DrillIsolated) {
 		p := problemOf(err)
-		p.Hint = "wait: it ends by itself in " + human.Duration(time.Duration(current.LeftMS)*time.Millisecond)
+		left := time.Duration(a.cluster.Latest().Response.GetDrillLeftMs()) * time.Millisecond
+		p.Hint = "wait: it ends by itself in " + human.Duration(left)
 		return nil, p
 	}
 	if err != nil {

@@ -8,6 +8,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/federation/service"
@@ -22,13 +26,28 @@ func (f fixedStatus) Latest() cluster.Status {
 	return cluster.Status{State: f.State, Response: f.ClusterStatusResponse}
 }
 
+// olderCore is a core node of 0.5.0.
+type olderCore struct {
+	rpc.OperatorClient
+
+	st *rpc.ClusterStatusResponse
+}
+
+func (olderCore) AbortDrill(context.Context, *rpc.AbortDrillRequest, ...grpc.CallOption) (*rpc.DrillState, error) {
+	return nil, status.Error(codes.Unimplemented, "unknown method")
+}
+
+func (o olderCore) ClusterStatus(context.Context, *rpc.StatusRequest, ...grpc.CallOption) (*rpc.ClusterStatusResponse, error) {
+	return o.st, nil
+}
+
 func TestDrillsWhileANodeIsOffTheNetwork(t *testing.T) {
 	st := &rpc.ClusterStatusResponse{
 		State: &rpc.ControlState{Cluster: "c", Drill: &rpc.Drill{Part: rpc.PartCore, Name: "c2"}}, Unreachable: []string{"c2"}, DrillLeftMs: new(uint32(5000)),
 	}
-	a := &API{cluster: fixedStatus{st}}
+	a := &API{cluster: fixedStatus{st}, core: olderCore{st: st}}
 	if _, err := a.endDrill(t.Context(), nil); problemOf(err).Hint != "wait: it ends by itself in 5s" {
-		t.Errorf("ending an outage: %v", err)
+		t.Errorf("ending an outage through a node of 0.5.0: %v", err)
 	}
 	*st.DrillLeftMs = 0
 	if _, err := a.startDrill(t.Context(), &service.Drill{Part: rpc.PartCore, Name: "c1", ForMS: 1000}); problemOf(err).Code != "nodes_down" {

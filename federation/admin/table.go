@@ -57,7 +57,7 @@ func (a *API) table() []route {
 		op(access.Viewer, "GET /v1/drill", "The running drill, or the last one.", a.showDrill),
 		op(access.Viewer, "GET /v1/drills", "The last 50 drills, the newest first, each with its timeline and verdict.", a.listDrills),
 		strictOp(access.Operator, startDrillPattern, "Cause a real outage, which begins in a second and ends by itself. It starts no test clients.", a.startDrill),
-		strictOp(access.Operator, "DELETE /v1/drill", "End a partition or a slow link now. Other drills cannot be ended early.", a.endDrill),
+		strictOp(access.Operator, "DELETE /v1/drill", "Abort the running drill. This needs no quorum.", a.endDrill),
 
 		op(access.Viewer, "GET /v1/filters", "The sets of word lists, and which version each edge applies.", a.listFilters),
 		strictOp(access.Admin, "PUT /v1/filters/{set}", "Store a signed bundle of word lists, and wait up to 10 s for the edges to apply it.", a.pushFilter),

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/cluster/headroom"
@@ -117,16 +120,34 @@ func StartDrill(ctx context.Context, core rpc.OperatorClient, d Drill) (id uint6
 	return res.GetDrill(), callError(res, err)
 }
 
-// EndDrill ends a partition or a slow link early. It is not an error if the drill has just ended.
-func EndDrill(ctx context.Context, core rpc.OperatorClient, d Drill) error {
-	// Core has no separate call for this: starting the same drill without a duration ends it.
-	end := &rpc.Drill{Part: d.Part, Name: d.Name, Other: d.Other}
-	if !rpc.IsLinkDrill(end) {
-		return conflictf(DrillIsolated, "%s %s is off the network, so it cannot be told to return", d.Part, d.Name)
+// AbortDrill ends the running drill, if there is one. It returns the newest drill that the core node knows.
+func AbortDrill(ctx context.Context, core rpc.OperatorClient) (*rpc.DrillState, error) {
+	state, err := core.AbortDrill(ctx, &rpc.AbortDrillRequest{})
+	if status.Code(err) == codes.Unimplemented {
+		return abortOnOlderNode(ctx, core)
 	}
-	res, err := core.StartDrill(ctx, &rpc.PutDrill{Drill: end})
-	if protocol.Code(res.GetCode()) == protocol.NotFound {
-		return nil
+	return state, err
+}
+
+// abortOnOlderNode does what a core node of 0.5.0 offers: starting the drill of a link again without a duration ends it.
+func abortOnOlderNode(ctx context.Context, core rpc.OperatorClient) (*rpc.DrillState, error) {
+	st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return nil, err
 	}
-	return callError(res, err)
+	d := st.GetState().GetDrill()
+	state := &rpc.DrillState{Drill: d, Over: true}
+	if st.GetDrillLeftMs() == 0 {
+		return state, nil
+	}
+	if !rpc.IsLinkDrill(d) {
+		return nil, conflictf(DrillIsolated, "%s %s is off the network, and this core node is too old to bring it back", d.GetPart(), d.GetName())
+	}
+
+	res, err := core.StartDrill(ctx, &rpc.PutDrill{Drill: &rpc.Drill{Part: d.GetPart(), Name: d.GetName(), Other: d.GetOther()}})
+	if protocol.Code(res.GetCode()) == protocol.NotFound { // it has just ended
+		return state, nil
+	}
+	state.Aborted = "an operator asked for it"
+	return state, callError(res, err)
 }

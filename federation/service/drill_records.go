@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/protocol/peer/outage"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -18,6 +19,7 @@ import (
 const (
 	VerdictPending = "pending"
 	VerdictUnknown = "unknown"
+	VerdictAborted = outage.VerdictAborted
 
 	// With test clients.
 	VerdictPassed       = "passed"
@@ -30,7 +32,7 @@ const (
 )
 
 // Verdicts are all verdicts.
-var Verdicts = []string{VerdictPending, VerdictUnknown, VerdictPassed, VerdictFailed, VerdictInconclusive, VerdictRecovered, VerdictNotRecovered}
+var Verdicts = []string{VerdictPending, VerdictUnknown, VerdictPassed, VerdictFailed, VerdictInconclusive, VerdictRecovered, VerdictNotRecovered, VerdictAborted}
 
 // DrillReturnTimeout is how long a cluster may take to be complete again after an outage.
 const DrillReturnTimeout = time.Minute
@@ -47,7 +49,7 @@ type DrillRecord struct {
 	ID          uint64       `json:"id"`
 	Drill       Drill        `json:"drill"`
 	Began       time.Time    `json:"began"`
-	Verdict     string       `json:"verdict" enum:"drill_verdict" doc:"passed, failed or inconclusive: by test clients; recovered or not_recovered: by the cluster's status, which says nothing about messages; pending; unknown: nothing has reported"`
+	Verdict     string       `json:"verdict" enum:"drill_verdict" doc:"passed, failed or inconclusive: by test clients; recovered or not_recovered: by the cluster's status, which says nothing about messages; aborted: it was ended early, and the findings say why; pending; unknown: nothing has reported"`
 	TestClients bool         `json:"test_clients" doc:"they have checked every message, and measured the waits"`
 	Findings    []string     `json:"findings" doc:"what the verdict is based on, for people"`
 	Timeline    []DrillEvent `json:"timeline"`
@@ -82,7 +84,8 @@ func ofDrillRecord(stored *rpc.DrillRecord, now time.Time) DrillRecord {
 	}
 
 	sinceEnd := now.Sub(r.Began) - time.Duration(d.GetForMs())*time.Millisecond
-	if sinceEnd >= 0 {
+	isAbort := func(report *rpc.DrillReport) bool { return report.GetVerdict() == VerdictAborted }
+	if sinceEnd >= 0 && !slices.ContainsFunc(stored.GetReports(), isAbort) {
 		r.Timeline = append(r.Timeline, DrillEvent{int64(d.GetForMs()), "the outage ends"})
 	}
 	if sinceEnd > 2*DrillReturnTimeout {
@@ -90,7 +93,7 @@ func ofDrillRecord(stored *rpc.DrillRecord, now time.Time) DrillRecord {
 	}
 
 	// A later verdict in this list overrides an earlier one, so good news never hides bad news.
-	precedence := []string{VerdictRecovered, VerdictPassed, VerdictInconclusive, VerdictNotRecovered, VerdictFailed}
+	precedence := []string{VerdictRecovered, VerdictPassed, VerdictInconclusive, VerdictNotRecovered, VerdictFailed, VerdictAborted}
 	for _, report := range stored.GetReports() {
 		if slices.Index(precedence, report.GetVerdict()) >= slices.Index(precedence, r.Verdict) {
 			r.Verdict = report.GetVerdict()

@@ -103,7 +103,7 @@ func (d *demoParts) start(f *federation) {
 	}
 	for _, s := range f.sites {
 		cfg.Regions = append(cfg.Regions, demo.Region{
-			Name: s.region, Core: s.address, Edge: "tcp://" + s.tcp, Capacity: s.capacity, State: s.core.State,
+			Name: s.region, Core: s.address, Edge: "tcp://" + s.tcp, Capacity: s.capacity, State: s.core.State, Drill: s.core.Drill,
 			Metrics: fmt.Sprintf("http://%s/metrics", d.edges[s.region].Addr()), Predictor: d.predictors[s.region],
 		})
 	}

@@ -136,8 +136,8 @@ func TestInterruptedDrill(t *testing.T) {
 		want string
 	}{
 		{"clients exchange messages", []string{"partition", "us", "ap"}, "interrupted before the outage"},
-		{"take 300ms longer", []string{"slow", "us", "ap"}, "the link between us and ap is restored"},
-		{"leaves the network", []string{"edge", "edge-ap"}, "edge edge-ap is off the network, so it cannot be told to return; the outage ends by itself in"},
+		{"take 300ms longer", []string{"slow", "us", "ap"}, "interrupted; the drill was aborted"},
+		{"leaves the network", []string{"edge", "edge-ap"}, "interrupted; the drill was aborted"},
 	} {
 		if err := interrupt(step.when, step.args...); err == nil || !strings.Contains(err.Error(), step.want) {
 			t.Errorf("%v: got %v, want %q", step.args, err, step.want)

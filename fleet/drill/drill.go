@@ -4,6 +4,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -120,13 +121,15 @@ type drill struct {
 	Delay              time.Duration // of a slow link
 	force              bool          // skip the check for spare capacity in the other regions
 	rpc                rpc.OperatorClient
-	part               string     // the kind of outage, such as rpc.PartRegion
-	name               string     // the region, core node or edge to isolate; for a link: its first region
-	other              string     // for a link: its second region
-	regions            []string   // of the clients
-	urls               [][]string // endpoints of their edges
-	affectsReplication bool       // the part includes a core node that votes, or the link carries a room's log
-	warnings           []string   // about regions without clients
+	drills             rpc.DrillsClient // on the same connection
+	previousBeginMS    int64            // of the drill before this one
+	part               string           // the kind of outage, such as rpc.PartRegion
+	name               string           // the region, core node or edge to isolate; for a link: its first region
+	other              string           // for a link: its second region
+	regions            []string         // of the clients
+	urls               [][]string       // endpoints of their edges
+	affectsReplication bool             // the part includes a core node that votes, or the link carries a room's log
+	warnings           []string         // about regions without clients
 	began              time.Time
 	record             record
 
@@ -165,6 +168,7 @@ func Command() *cli.Command {
 					return start(ctx, c, &drill{options: o.options, Delay: o.Delay, part: rpc.PartSlow})
 				}),
 			},
+			abortCommand(),
 			corecmd.DrillCommand(),
 		},
 	}
@@ -174,7 +178,8 @@ const about = `
 The outage is real, and ends by itself after --for. Meanwhile, test clients in every region
 exchange messages in a room of their own. The exit code is 1 if a message was lost, duplicated
 or reordered, an application would have seen an error, a client waited longer than --recovery,
-or the outage affected none of the clients. Ctrl-C ends a partition or a slow link early.`
+the outage affected none of the clients, or the drill was aborted. Ctrl-C aborts it, and so does
+a real failure that costs a shard its quorum.`
 
 func start(ctx context.Context, c *cli.Call, d *drill) error {
 	d.call = c
@@ -192,6 +197,7 @@ func start(ctx context.Context, c *cli.Call, d *drill) error {
 	defer func() { _ = conn.Close() }()
 
 	d.rpc = rpc.NewOperatorClient(conn)
+	d.drills = rpc.NewDrillsClient(conn)
 	return d.run(ctx)
 }
 
@@ -232,6 +238,7 @@ func (d *drill) run(ctx context.Context) error {
 		if !d.warmUp(ctx) {
 			return
 		}
+		d.previousBeginMS = cmp.Or(d.check(ctx).GetDrill().GetBeginsMs(), d.previousBeginMS)
 		if err := d.startOutage(ctx); err != nil {
 			interrupted = fmt.Errorf("interrupted: %w", err)
 			stop(err)
@@ -240,12 +247,18 @@ func (d *drill) run(ctx context.Context) error {
 
 		// This cannot wait until Run returns, because the clients first finish messages that the outage may delay.
 		interrupted = errors.New("interrupted after the outage had ended")
-		if !sleep(ctx, d.timeLeft()) {
+		if err := d.awaitEnd(ctx); err != nil {
+			interrupted = err
+			stop(err)
+		} else if ctx.Err() != nil {
 			interrupted = fmt.Errorf("interrupted; %s", d.endOutage(ctx))
 		}
 	})
 	if ctx.Err() != nil {
 		return interrupted
+	}
+	if cause := context.Cause(clientsCtx); errors.Is(cause, ErrAborted) {
+		return cause
 	}
 	if err != nil {
 		return fmt.Errorf("the drill's clients failed: %w; if they cannot connect to the edges, name a private CA with --ca, other URLs with --edges, or a key that they accept with --token-key", err)
@@ -256,6 +269,9 @@ func (d *drill) run(ctx context.Context) error {
 
 	d.record.note(time.Now(), "the test clients have checked every message")
 	err = d.awaitNodes(ctx)
+	if aborted := d.checkAborted(ctx); aborted != nil { // in the last moment, or our node has heard of it late
+		return aborted
+	}
 	if err == nil {
 		err = d.evaluate(account)
 	}
@@ -291,6 +307,7 @@ func (d *drill) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
 	}
 
+	d.previousBeginMS = clusterStatus.GetState().GetDrill().GetBeginsMs()
 	d.affectsReplication = d.hitsVoter(clusterStatus) || d.hitsReplication(clusterStatus)
 	return d.findEndpoints(clusterStatus.GetState())
 }
@@ -373,18 +390,6 @@ func (d *drill) startOutage(ctx context.Context) error {
 
 // timeLeft returns how long it takes until the outage ends by itself.
 func (d *drill) timeLeft() time.Duration { return time.Until(d.record.outageStart.Add(d.For)) }
-
-// endOutage tries to end the outage early, after ctx has ended. It returns the outcome, for the user.
-func (d *drill) endOutage(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.Timeout)
-	defer cancel()
-
-	if err := service.EndDrill(ctx, d.rpc, service.Drill{Part: d.part, Name: d.name, Other: d.other}); err != nil {
-		left := max(d.timeLeft(), 0).Round(time.Second)
-		return fmt.Sprintf("%s; the outage ends by itself in %s", rpc.Explain(err, d.Server), human.Duration(left))
-	}
-	return fmt.Sprintf("the link between %s and %s is restored", operator.Printable(d.name), operator.Printable(d.other))
-}
 
 // awaitNodes waits until every node responds again, and follows its leaders.
 func (d *drill) awaitNodes(ctx context.Context) error {

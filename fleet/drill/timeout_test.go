@@ -34,6 +34,10 @@ func (silentCore) StartDrill(ctx context.Context, _ *rpc.PutDrill, _ ...grpc.Cal
 	return nil, awaitDeadline(ctx)
 }
 
+func (silentCore) AbortDrill(ctx context.Context, _ *rpc.AbortDrillRequest, _ ...grpc.CallOption) (*rpc.DrillState, error) {
+	return nil, awaitDeadline(ctx)
+}
+
 func (silentCore) ReportDrill(ctx context.Context, _ *rpc.DrillReport, _ ...grpc.CallOption) (*rpc.ControlResult, error) {
 	return nil, awaitDeadline(ctx)
 }

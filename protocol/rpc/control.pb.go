@@ -2886,7 +2886,7 @@ func (x *PutRegion) GetExpect() string {
 }
 
 // Drill takes a part of the cluster off the network for a while, as a loss of power
-// would. Every process counts the time by itself: nobody has to end it.
+// would. Every process counts the time by itself. See service Drills for how it ends earlier.
 type Drill struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Part     string                 `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"` // region, core (a node) or edge; from level 3 on, partition or slow (a link)

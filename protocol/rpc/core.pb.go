@@ -6592,6 +6592,7 @@ type ClusterStatusResponse struct {
 	Unreachable   []string               `protobuf:"bytes,3,rep,name=unreachable,proto3" json:"unreachable,omitempty"`
 	DrillLeftMs   *uint32                `protobuf:"varint,4,opt,name=drill_left_ms,json=drillLeftMs,proto3,oneof" json:"drill_left_ms,omitempty"` // until state.drill ends; 0: none runs; unset: an older node
 	Relayed       []*RelayedStatus       `protobuf:"bytes,5,rep,name=relayed,proto3" json:"relayed,omitempty"`                                     // of those in unreachable that have responded to another node
+	DrillAborted  string                 `protobuf:"bytes,20,opt,name=drill_aborted,json=drillAborted,proto3" json:"drill_aborted,omitempty"`      // why state.drill was aborted; empty: it was not
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6661,6 +6662,127 @@ func (x *ClusterStatusResponse) GetRelayed() []*RelayedStatus {
 	return nil
 }
 
+func (x *ClusterStatusResponse) GetDrillAborted() string {
+	if x != nil {
+		return x.DrillAborted
+	}
+	return ""
+}
+
+type AbortDrillRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbortDrillRequest) Reset() {
+	*x = AbortDrillRequest{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbortDrillRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbortDrillRequest) ProtoMessage() {}
+
+func (x *AbortDrillRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbortDrillRequest.ProtoReflect.Descriptor instead.
+func (*AbortDrillRequest) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
+}
+
+// DrillState is what one core node knows of the newest drill.
+type DrillState struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Drill   *Drill                 `protobuf:"bytes,1,opt,name=drill,proto3" json:"drill,omitempty"`     // unset: there was none
+	Over    bool                   `protobuf:"varint,2,opt,name=over,proto3" json:"over,omitempty"`      // its time is up, or it was aborted
+	Aborted string                 `protobuf:"bytes,3,opt,name=aborted,proto3" json:"aborted,omitempty"` // why; empty: it was not
+	// Only for core nodes:
+	Status        *NodeStatus `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	Reaches       []string    `protobuf:"bytes,5,rep,name=reaches,proto3" json:"reaches,omitempty"` // the other nodes that have responded to this node's last check
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrillState) Reset() {
+	*x = DrillState{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrillState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrillState) ProtoMessage() {}
+
+func (x *DrillState) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrillState.ProtoReflect.Descriptor instead.
+func (*DrillState) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *DrillState) GetDrill() *Drill {
+	if x != nil {
+		return x.Drill
+	}
+	return nil
+}
+
+func (x *DrillState) GetOver() bool {
+	if x != nil {
+		return x.Over
+	}
+	return false
+}
+
+func (x *DrillState) GetAborted() string {
+	if x != nil {
+		return x.Aborted
+	}
+	return ""
+}
+
+func (x *DrillState) GetStatus() *NodeStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+func (x *DrillState) GetReaches() []string {
+	if x != nil {
+		return x.Reaches
+	}
+	return nil
+}
+
 type RelayStatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -6670,7 +6792,7 @@ type RelayStatusRequest struct {
 
 func (x *RelayStatusRequest) Reset() {
 	*x = RelayStatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6804,7 @@ func (x *RelayStatusRequest) String() string {
 func (*RelayStatusRequest) ProtoMessage() {}
 
 func (x *RelayStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6817,7 @@ func (x *RelayStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayStatusRequest.ProtoReflect.Descriptor instead.
 func (*RelayStatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RelayStatusRequest) GetNode() string {
@@ -6717,7 +6839,7 @@ type RelayedStatus struct {
 
 func (x *RelayedStatus) Reset() {
 	*x = RelayedStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6729,7 +6851,7 @@ func (x *RelayedStatus) String() string {
 func (*RelayedStatus) ProtoMessage() {}
 
 func (x *RelayedStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6742,7 +6864,7 @@ func (x *RelayedStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayedStatus.ProtoReflect.Descriptor instead.
 func (*RelayedStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RelayedStatus) GetStatus() *NodeStatus {
@@ -6776,7 +6898,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6788,7 +6910,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6801,7 +6923,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -6829,7 +6951,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6841,7 +6963,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6854,7 +6976,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -6906,7 +7028,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +7040,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7053,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -7078,7 +7200,7 @@ type PlanQuery struct {
 
 func (x *PlanQuery) Reset() {
 	*x = PlanQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7090,7 +7212,7 @@ func (x *PlanQuery) String() string {
 func (*PlanQuery) ProtoMessage() {}
 
 func (x *PlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7103,7 +7225,7 @@ func (x *PlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanQuery.ProtoReflect.Descriptor instead.
 func (*PlanQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PlanQuery) GetBefore() *ControlState {
@@ -7129,7 +7251,7 @@ type PolicyVersionsRequest struct {
 
 func (x *PolicyVersionsRequest) Reset() {
 	*x = PolicyVersionsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7141,7 +7263,7 @@ func (x *PolicyVersionsRequest) String() string {
 func (*PolicyVersionsRequest) ProtoMessage() {}
 
 func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[91]
+	mi := &file_protocol_rpc_core_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7154,7 +7276,7 @@ func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersionsRequest.ProtoReflect.Descriptor instead.
 func (*PolicyVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PolicyVersionsRequest) GetVersion() uint64 {
@@ -7174,7 +7296,7 @@ type PolicyVersions struct {
 
 func (x *PolicyVersions) Reset() {
 	*x = PolicyVersions{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[92]
+	mi := &file_protocol_rpc_core_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7186,7 +7308,7 @@ func (x *PolicyVersions) String() string {
 func (*PolicyVersions) ProtoMessage() {}
 
 func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[92]
+	mi := &file_protocol_rpc_core_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7199,7 +7321,7 @@ func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersions.ProtoReflect.Descriptor instead.
 func (*PolicyVersions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{92}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PolicyVersions) GetVersions() []*PolicyVersion {
@@ -7226,7 +7348,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[93]
+	mi := &file_protocol_rpc_core_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7238,7 +7360,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[93]
+	mi := &file_protocol_rpc_core_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7251,7 +7373,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{93}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -7279,7 +7401,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[94]
+	mi := &file_protocol_rpc_core_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7291,7 +7413,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[94]
+	mi := &file_protocol_rpc_core_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7304,7 +7426,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{94}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -7337,7 +7459,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[95]
+	mi := &file_protocol_rpc_core_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7349,7 +7471,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[95]
+	mi := &file_protocol_rpc_core_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7362,7 +7484,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{95}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -7908,14 +8030,23 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
 	"SilentPeer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
-	"\x0eanswers_probes\x18\x02 \x01(\bR\ranswersProbes\"\x93\x02\n" +
+	"\x0eanswers_probes\x18\x02 \x01(\bR\ranswersProbes\"\xb8\x02\n" +
 	"\x15ClusterStatusResponse\x122\n" +
 	"\x05state\x18\x01 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x120\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.NodeStatusR\x05nodes\x12 \n" +
 	"\vunreachable\x18\x03 \x03(\tR\vunreachable\x12'\n" +
 	"\rdrill_left_ms\x18\x04 \x01(\rH\x00R\vdrillLeftMs\x88\x01\x01\x127\n" +
-	"\arelayed\x18\x05 \x03(\v2\x1d.barrage.rpc.v1.RelayedStatusR\arelayedB\x10\n" +
-	"\x0e_drill_left_ms\"(\n" +
+	"\arelayed\x18\x05 \x03(\v2\x1d.barrage.rpc.v1.RelayedStatusR\arelayed\x12#\n" +
+	"\rdrill_aborted\x18\x14 \x01(\tR\fdrillAbortedB\x10\n" +
+	"\x0e_drill_left_ms\"\x13\n" +
+	"\x11AbortDrillRequest\"\xb5\x01\n" +
+	"\n" +
+	"DrillState\x12+\n" +
+	"\x05drill\x18\x01 \x01(\v2\x15.barrage.rpc.v1.DrillR\x05drill\x12\x12\n" +
+	"\x04over\x18\x02 \x01(\bR\x04over\x12\x18\n" +
+	"\aaborted\x18\x03 \x01(\tR\aaborted\x122\n" +
+	"\x06status\x18\x04 \x01(\v2\x1a.barrage.rpc.v1.NodeStatusR\x06status\x12\x18\n" +
+	"\areaches\x18\x05 \x03(\tR\areaches\"(\n" +
 	"\x12RelayStatusRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"\x99\x01\n" +
 	"\rRelayedStatus\x122\n" +
@@ -8017,7 +8148,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04Feed\x12\x1b.barrage.rpc.v1.FeedRequest\x1a\x1c.barrage.rpc.v1.FeedResponse(\x010\x01\x12E\n" +
 	"\n" +
 	"QueryShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.ShardAnswer\x12F\n" +
-	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\x80\x19\n" +
+	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xcd\x19\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -8060,13 +8191,17 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0fSetLayoutPaused\x12\x1b.barrage.rpc.v1.PauseLayout\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
 	"\x0eSetRebalancing\x12 .barrage.rpc.v1.PauseRebalancing\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
 	"\n" +
-	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12I\n" +
+	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
+	"\n" +
+	"AbortDrill\x12!.barrage.rpc.v1.AbortDrillRequest\x1a\x1a.barrage.rpc.v1.DrillState\x12I\n" +
 	"\vReportDrill\x12\x1b.barrage.rpc.v1.DrillReport\x1a\x1d.barrage.rpc.v1.ControlResult\x12H\n" +
 	"\tGetDrills\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1c.barrage.rpc.v1.DrillRecords\x12K\n" +
 	"\vDecideLevel\x12\x1d.barrage.rpc.v1.LevelDecision\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
 	"\x10HeartbeatClasses\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12C\n" +
 	"\fTraceMessage\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12^\n" +
-	"\x0fCompareReplicas\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponseB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
+	"\x0fCompareReplicas\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2L\n" +
+	"\x06Drills\x12B\n" +
+	"\x05Check\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.DrillStateB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
 var (
 	file_protocol_rpc_core_proto_rawDescOnce sync.Once
@@ -8080,7 +8215,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TrackRequest)(nil),          // 0: barrage.rpc.v1.TrackRequest
 	(*TrackPage)(nil),             // 1: barrage.rpc.v1.TrackPage
@@ -8167,107 +8302,110 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*NodeStatus)(nil),            // 82: barrage.rpc.v1.NodeStatus
 	(*SilentPeer)(nil),            // 83: barrage.rpc.v1.SilentPeer
 	(*ClusterStatusResponse)(nil), // 84: barrage.rpc.v1.ClusterStatusResponse
-	(*RelayStatusRequest)(nil),    // 85: barrage.rpc.v1.RelayStatusRequest
-	(*RelayedStatus)(nil),         // 86: barrage.rpc.v1.RelayedStatus
-	(*TransferLeaderRequest)(nil), // 87: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 88: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 89: barrage.rpc.v1.RoomDetail
-	(*PlanQuery)(nil),             // 90: barrage.rpc.v1.PlanQuery
-	(*PolicyVersionsRequest)(nil), // 91: barrage.rpc.v1.PolicyVersionsRequest
-	(*PolicyVersions)(nil),        // 92: barrage.rpc.v1.PolicyVersions
-	(*ListRoomsResponse)(nil),     // 93: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 94: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 95: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 96: barrage.rpc.v1.Sanction
-	(*wire.Message)(nil),          // 97: barrage.v1.Message
-	(*RoomSettings)(nil),          // 98: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 99: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 100: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 101: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 102: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 103: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 104: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 105: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 106: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 107: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 108: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 109: barrage.rpc.v1.UserPresence
-	(*wire.Denied)(nil),           // 110: barrage.v1.Denied
-	(*EraseName)(nil),             // 111: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 112: barrage.rpc.v1.BackupRequest
-	(*PolicyEffect)(nil),          // 113: barrage.rpc.v1.PolicyEffect
-	(*Node)(nil),                  // 114: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 115: barrage.rpc.v1.PutFilter
-	(*KnownProblems)(nil),         // 116: barrage.rpc.v1.KnownProblems
-	(*PolicyVersion)(nil),         // 117: barrage.rpc.v1.PolicyVersion
-	(*ControlResult)(nil),         // 118: barrage.rpc.v1.ControlResult
-	(*AuditRecord)(nil),           // 119: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 120: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 121: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 122: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 123: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 124: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 125: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 126: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 127: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 128: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 129: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 130: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 131: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 132: barrage.rpc.v1.RemoveAnnouncement
-	(*ChangeMachine)(nil),         // 133: barrage.rpc.v1.ChangeMachine
-	(*RemoveFilter)(nil),          // 134: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 135: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 136: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 137: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 138: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 139: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 140: barrage.rpc.v1.PutDrill
-	(*DrillReport)(nil),           // 141: barrage.rpc.v1.DrillReport
-	(*LevelDecision)(nil),         // 142: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 143: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 144: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 145: barrage.rpc.v1.Policies
-	(*PolicyPlan)(nil),            // 146: barrage.rpc.v1.PolicyPlan
-	(*Announcements)(nil),         // 147: barrage.rpc.v1.Announcements
-	(*DrillRecords)(nil),          // 148: barrage.rpc.v1.DrillRecords
+	(*AbortDrillRequest)(nil),     // 85: barrage.rpc.v1.AbortDrillRequest
+	(*DrillState)(nil),            // 86: barrage.rpc.v1.DrillState
+	(*RelayStatusRequest)(nil),    // 87: barrage.rpc.v1.RelayStatusRequest
+	(*RelayedStatus)(nil),         // 88: barrage.rpc.v1.RelayedStatus
+	(*TransferLeaderRequest)(nil), // 89: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 90: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 91: barrage.rpc.v1.RoomDetail
+	(*PlanQuery)(nil),             // 92: barrage.rpc.v1.PlanQuery
+	(*PolicyVersionsRequest)(nil), // 93: barrage.rpc.v1.PolicyVersionsRequest
+	(*PolicyVersions)(nil),        // 94: barrage.rpc.v1.PolicyVersions
+	(*ListRoomsResponse)(nil),     // 95: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 96: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 97: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 98: barrage.rpc.v1.Sanction
+	(*wire.Message)(nil),          // 99: barrage.v1.Message
+	(*RoomSettings)(nil),          // 100: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 101: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 102: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 103: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 104: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 105: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 106: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 107: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 108: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 109: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 110: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 111: barrage.rpc.v1.UserPresence
+	(*wire.Denied)(nil),           // 112: barrage.v1.Denied
+	(*EraseName)(nil),             // 113: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 114: barrage.rpc.v1.BackupRequest
+	(*PolicyEffect)(nil),          // 115: barrage.rpc.v1.PolicyEffect
+	(*Node)(nil),                  // 116: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 117: barrage.rpc.v1.PutFilter
+	(*KnownProblems)(nil),         // 118: barrage.rpc.v1.KnownProblems
+	(*Drill)(nil),                 // 119: barrage.rpc.v1.Drill
+	(*PolicyVersion)(nil),         // 120: barrage.rpc.v1.PolicyVersion
+	(*ControlResult)(nil),         // 121: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 122: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 123: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 124: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 125: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 126: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 127: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 128: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 129: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 130: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 131: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 132: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 133: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 134: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 135: barrage.rpc.v1.RemoveAnnouncement
+	(*ChangeMachine)(nil),         // 136: barrage.rpc.v1.ChangeMachine
+	(*RemoveFilter)(nil),          // 137: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 138: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 139: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 140: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 141: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 142: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 143: barrage.rpc.v1.PutDrill
+	(*DrillReport)(nil),           // 144: barrage.rpc.v1.DrillReport
+	(*LevelDecision)(nil),         // 145: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 146: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 147: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 148: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 149: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 150: barrage.rpc.v1.Announcements
+	(*DrillRecords)(nil),          // 151: barrage.rpc.v1.DrillRecords
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	96,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
-	97,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
-	96,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	98,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
+	99,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
+	98,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	3,   // 3: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	98,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	100, // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	5,   // 5: barrage.rpc.v1.SettingsResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	3,   // 6: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	99,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	101, // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	3,   // 8: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	100, // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	102, // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	10,  // 10: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	12,  // 11: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	15,  // 12: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	96,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
+	98,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
 	17,  // 14: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	19,  // 15: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	101, // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	103, // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	32,  // 17: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	25,  // 18: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
 	37,  // 19: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
 	35,  // 20: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 21: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	102, // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	103, // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	104, // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	105, // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	30,  // 24: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	29,  // 25: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	28,  // 26: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	27,  // 27: barrage.rpc.v1.AttachResponse.drain_quota:type_name -> barrage.rpc.v1.DrainQuota
 	38,  // 28: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	31,  // 29: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	104, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	106, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
 	33,  // 31: barrage.rpc.v1.Proposal.offers:type_name -> barrage.rpc.v1.RoomOffers
-	105, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	107, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
 	34,  // 33: barrage.rpc.v1.ProposalResults.shares:type_name -> barrage.rpc.v1.RoomShare
-	102, // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	104, // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
 	38,  // 35: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
 	30,  // 36: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
 	40,  // 37: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
@@ -8280,235 +8418,241 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	49,  // 44: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
 	50,  // 45: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
 	52,  // 46: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	106, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	100, // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	107, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	108, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	102, // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	109, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 50: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	98,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	108, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	96,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	96,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	100, // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	110, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	98,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	98,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
 	48,  // 55: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	109, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	109, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	106, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	100, // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	107, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	111, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	111, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	108, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	102, // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	109, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	46,  // 61: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	98,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	108, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	100, // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	110, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
 	51,  // 64: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
-	110, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
-	96,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	112, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
+	98,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 67: barrage.rpc.v1.HistoryPage.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
-	111, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	109, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	96,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	113, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	111, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	98,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 71: barrage.rpc.v1.MembersResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	65,  // 72: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
-	88,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
-	88,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
+	90,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
+	90,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
 	13,  // 75: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
 	67,  // 76: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	112, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
-	90,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
-	89,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	114, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	92,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
+	91,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
 	15,  // 80: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
 	3,   // 81: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
-	113, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	115, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
 	38,  // 83: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	32,  // 84: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	35,  // 85: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	36,  // 86: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	114, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	102, // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	105, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	115, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	114, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	116, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	104, // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	107, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	117, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	116, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
 	81,  // 92: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	116, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
-	101, // 94: barrage.rpc.v1.NodeStatus.working_edges:type_name -> barrage.rpc.v1.Edge
+	118, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
+	103, // 94: barrage.rpc.v1.NodeStatus.working_edges:type_name -> barrage.rpc.v1.Edge
 	83,  // 95: barrage.rpc.v1.NodeStatus.silent_peers:type_name -> barrage.rpc.v1.SilentPeer
-	102, // 96: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	104, // 96: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
 	82,  // 97: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	86,  // 98: barrage.rpc.v1.ClusterStatusResponse.relayed:type_name -> barrage.rpc.v1.RelayedStatus
-	82,  // 99: barrage.rpc.v1.RelayedStatus.status:type_name -> barrage.rpc.v1.NodeStatus
-	114, // 100: barrage.rpc.v1.RelayedStatus.caller:type_name -> barrage.rpc.v1.Node
-	114, // 101: barrage.rpc.v1.RelayedStatus.via:type_name -> barrage.rpc.v1.Node
-	106, // 102: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	102, // 103: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
-	102, // 104: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
-	117, // 105: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
-	118, // 106: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
-	89,  // 107: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	119, // 108: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	24,  // 109: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	39,  // 110: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	53,  // 111: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	60,  // 112: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	62,  // 113: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	22,  // 114: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	16,  // 115: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 116: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	9,   // 117: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	13,  // 118: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	120, // 119: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	121, // 120: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	2,   // 121: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 122: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 123: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 124: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
-	55,  // 125: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	57,  // 126: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	73,  // 127: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	62,  // 128: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	122, // 129: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	75,  // 130: barrage.rpc.v1.Peer.Try:input_type -> barrage.rpc.v1.Trial
-	76,  // 131: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	80,  // 132: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	85,  // 133: barrage.rpc.v1.Peer.RelayStatus:input_type -> barrage.rpc.v1.RelayStatusRequest
-	71,  // 134: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	121, // 135: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	58,  // 136: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	16,  // 137: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	21,  // 138: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	9,   // 139: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	69,  // 140: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	123, // 141: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	124, // 142: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	125, // 143: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	126, // 144: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	80,  // 145: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	39,  // 146: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	66,  // 147: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	66,  // 148: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	80,  // 149: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	80,  // 150: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	127, // 151: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	87,  // 152: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	88,  // 153: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	62,  // 154: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	53,  // 155: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	60,  // 156: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	80,  // 157: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	128, // 158: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	128, // 159: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	91,  // 160: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
-	129, // 161: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	130, // 162: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	80,  // 163: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	131, // 164: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	132, // 165: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	94,  // 166: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	121, // 167: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	62,  // 168: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	2,   // 169: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 170: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 171: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	120, // 172: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	57,  // 173: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	55,  // 174: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	79,  // 175: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	133, // 176: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
-	134, // 177: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	135, // 178: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	136, // 179: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	137, // 180: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	138, // 181: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	139, // 182: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	140, // 183: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	141, // 184: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
-	80,  // 185: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
-	142, // 186: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	80,  // 187: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	21,  // 188: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	69,  // 189: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	26,  // 190: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	44,  // 191: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	54,  // 192: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 193: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	63,  // 194: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	23,  // 195: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	16,  // 196: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	20,  // 197: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	11,  // 198: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	14,  // 199: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	118, // 200: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	78,  // 201: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 202: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 203: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	8,   // 204: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 205: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	56,  // 206: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	59,  // 207: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	74,  // 208: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	63,  // 209: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	118, // 210: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	75,  // 211: barrage.rpc.v1.Peer.Try:output_type -> barrage.rpc.v1.Trial
-	77,  // 212: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	82,  // 213: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	82,  // 214: barrage.rpc.v1.Peer.RelayStatus:output_type -> barrage.rpc.v1.NodeStatus
-	72,  // 215: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	105, // 216: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	105, // 217: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	16,  // 218: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 219: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	11,  // 220: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	70,  // 221: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	143, // 222: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	105, // 223: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	143, // 224: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	143, // 225: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	64,  // 226: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	44,  // 227: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	68,  // 228: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	144, // 229: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	84,  // 230: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	82,  // 231: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	118, // 232: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	118, // 233: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 234: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	89,  // 235: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	54,  // 236: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	61,  // 237: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	145, // 238: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	118, // 239: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	146, // 240: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	92,  // 241: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
-	118, // 242: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	118, // 243: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	147, // 244: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	118, // 245: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	118, // 246: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 247: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	78,  // 248: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	100, // 249: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	7,   // 250: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
-	4,   // 251: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 252: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	118, // 253: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	59,  // 254: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	56,  // 255: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	118, // 256: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	118, // 257: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
-	118, // 258: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	118, // 259: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	118, // 260: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	118, // 261: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	118, // 262: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	118, // 263: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	118, // 264: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	118, // 265: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
-	148, // 266: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
-	118, // 267: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	16,  // 268: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 269: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	70,  // 270: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	190, // [190:271] is the sub-list for method output_type
-	109, // [109:190] is the sub-list for method input_type
-	109, // [109:109] is the sub-list for extension type_name
-	109, // [109:109] is the sub-list for extension extendee
-	0,   // [0:109] is the sub-list for field type_name
+	88,  // 98: barrage.rpc.v1.ClusterStatusResponse.relayed:type_name -> barrage.rpc.v1.RelayedStatus
+	119, // 99: barrage.rpc.v1.DrillState.drill:type_name -> barrage.rpc.v1.Drill
+	82,  // 100: barrage.rpc.v1.DrillState.status:type_name -> barrage.rpc.v1.NodeStatus
+	82,  // 101: barrage.rpc.v1.RelayedStatus.status:type_name -> barrage.rpc.v1.NodeStatus
+	116, // 102: barrage.rpc.v1.RelayedStatus.caller:type_name -> barrage.rpc.v1.Node
+	116, // 103: barrage.rpc.v1.RelayedStatus.via:type_name -> barrage.rpc.v1.Node
+	108, // 104: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	104, // 105: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
+	104, // 106: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
+	120, // 107: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
+	121, // 108: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
+	91,  // 109: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	122, // 110: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	24,  // 111: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	39,  // 112: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	53,  // 113: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 114: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	62,  // 115: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	22,  // 116: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	16,  // 117: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 118: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	9,   // 119: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	13,  // 120: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	123, // 121: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	124, // 122: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	2,   // 123: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 124: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 125: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 126: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
+	55,  // 127: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	57,  // 128: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	73,  // 129: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	62,  // 130: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	125, // 131: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	75,  // 132: barrage.rpc.v1.Peer.Try:input_type -> barrage.rpc.v1.Trial
+	76,  // 133: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	80,  // 134: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	87,  // 135: barrage.rpc.v1.Peer.RelayStatus:input_type -> barrage.rpc.v1.RelayStatusRequest
+	71,  // 136: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	124, // 137: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	58,  // 138: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	16,  // 139: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	21,  // 140: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	9,   // 141: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	69,  // 142: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	126, // 143: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	127, // 144: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	128, // 145: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	129, // 146: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	80,  // 147: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	39,  // 148: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	66,  // 149: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	66,  // 150: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	80,  // 151: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	80,  // 152: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	130, // 153: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	89,  // 154: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	90,  // 155: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	62,  // 156: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	53,  // 157: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 158: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	80,  // 159: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	131, // 160: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	131, // 161: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	93,  // 162: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
+	132, // 163: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	133, // 164: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	80,  // 165: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	134, // 166: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	135, // 167: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	96,  // 168: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	124, // 169: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	62,  // 170: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	2,   // 171: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 172: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 173: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	123, // 174: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	57,  // 175: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	55,  // 176: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	79,  // 177: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	136, // 178: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
+	137, // 179: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	138, // 180: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	139, // 181: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	140, // 182: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	141, // 183: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	142, // 184: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	143, // 185: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	85,  // 186: barrage.rpc.v1.Operator.AbortDrill:input_type -> barrage.rpc.v1.AbortDrillRequest
+	144, // 187: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
+	80,  // 188: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
+	145, // 189: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	80,  // 190: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	21,  // 191: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	69,  // 192: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	80,  // 193: barrage.rpc.v1.Drills.Check:input_type -> barrage.rpc.v1.StatusRequest
+	26,  // 194: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	44,  // 195: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	54,  // 196: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 197: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	63,  // 198: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	23,  // 199: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	16,  // 200: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	20,  // 201: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	11,  // 202: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	14,  // 203: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	121, // 204: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	78,  // 205: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 206: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 207: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	8,   // 208: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 209: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	56,  // 210: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	59,  // 211: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	74,  // 212: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	63,  // 213: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	121, // 214: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	75,  // 215: barrage.rpc.v1.Peer.Try:output_type -> barrage.rpc.v1.Trial
+	77,  // 216: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	82,  // 217: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	82,  // 218: barrage.rpc.v1.Peer.RelayStatus:output_type -> barrage.rpc.v1.NodeStatus
+	72,  // 219: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	107, // 220: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	107, // 221: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	16,  // 222: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 223: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	11,  // 224: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	70,  // 225: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	146, // 226: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	107, // 227: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	146, // 228: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	146, // 229: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	64,  // 230: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	44,  // 231: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	68,  // 232: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	147, // 233: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	84,  // 234: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	82,  // 235: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	121, // 236: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	121, // 237: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 238: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	91,  // 239: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	54,  // 240: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 241: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	148, // 242: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	121, // 243: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	149, // 244: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	94,  // 245: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	121, // 246: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	121, // 247: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	150, // 248: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	121, // 249: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	121, // 250: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 251: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	78,  // 252: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	102, // 253: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	7,   // 254: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
+	4,   // 255: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 256: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	121, // 257: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	59,  // 258: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	56,  // 259: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	121, // 260: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	121, // 261: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
+	121, // 262: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	121, // 263: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	121, // 264: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	121, // 265: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	121, // 266: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	121, // 267: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	121, // 268: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	86,  // 269: barrage.rpc.v1.Operator.AbortDrill:output_type -> barrage.rpc.v1.DrillState
+	121, // 270: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
+	151, // 271: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
+	121, // 272: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	16,  // 273: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 274: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	70,  // 275: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	86,  // 276: barrage.rpc.v1.Drills.Check:output_type -> barrage.rpc.v1.DrillState
+	194, // [194:277] is the sub-list for method output_type
+	111, // [111:194] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -8566,16 +8710,16 @@ func file_protocol_rpc_core_proto_init() {
 	}
 	file_protocol_rpc_core_proto_msgTypes[82].OneofWrappers = []any{}
 	file_protocol_rpc_core_proto_msgTypes[84].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[91].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[93].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   96,
+			NumMessages:   98,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_protocol_rpc_core_proto_goTypes,
 		DependencyIndexes: file_protocol_rpc_core_proto_depIdxs,

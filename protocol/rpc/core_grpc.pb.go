@@ -1797,6 +1797,7 @@ const (
 	Operator_SetLayoutPaused_FullMethodName   = "/barrage.rpc.v1.Operator/SetLayoutPaused"
 	Operator_SetRebalancing_FullMethodName    = "/barrage.rpc.v1.Operator/SetRebalancing"
 	Operator_StartDrill_FullMethodName        = "/barrage.rpc.v1.Operator/StartDrill"
+	Operator_AbortDrill_FullMethodName        = "/barrage.rpc.v1.Operator/AbortDrill"
 	Operator_ReportDrill_FullMethodName       = "/barrage.rpc.v1.Operator/ReportDrill"
 	Operator_GetDrills_FullMethodName         = "/barrage.rpc.v1.Operator/GetDrills"
 	Operator_DecideLevel_FullMethodName       = "/barrage.rpc.v1.Operator/DecideLevel"
@@ -1866,6 +1867,8 @@ type OperatorClient interface {
 	SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
 	StartDrill(ctx context.Context, in *PutDrill, opts ...grpc.CallOption) (*ControlResult, error)
+	// AbortDrill ends the running drill, if there is one. It needs no quorum, and may be repeated.
+	AbortDrill(ctx context.Context, in *AbortDrillRequest, opts ...grpc.CallOption) (*DrillState, error)
 	// ReportDrill adds a result to the record of a drill. It may be repeated.
 	ReportDrill(ctx context.Context, in *DrillReport, opts ...grpc.CallOption) (*ControlResult, error)
 	// GetDrills reads the records of the last drills.
@@ -2242,6 +2245,16 @@ func (c *operatorClient) StartDrill(ctx context.Context, in *PutDrill, opts ...g
 	return out, nil
 }
 
+func (c *operatorClient) AbortDrill(ctx context.Context, in *AbortDrillRequest, opts ...grpc.CallOption) (*DrillState, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DrillState)
+	err := c.cc.Invoke(ctx, Operator_AbortDrill_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) ReportDrill(ctx context.Context, in *DrillReport, opts ...grpc.CallOption) (*ControlResult, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
@@ -2363,6 +2376,8 @@ type OperatorServer interface {
 	SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
 	StartDrill(context.Context, *PutDrill) (*ControlResult, error)
+	// AbortDrill ends the running drill, if there is one. It needs no quorum, and may be repeated.
+	AbortDrill(context.Context, *AbortDrillRequest) (*DrillState, error)
 	// ReportDrill adds a result to the record of a drill. It may be repeated.
 	ReportDrill(context.Context, *DrillReport) (*ControlResult, error)
 	// GetDrills reads the records of the last drills.
@@ -2490,6 +2505,9 @@ func (UnimplementedOperatorServer) SetRebalancing(context.Context, *PauseRebalan
 }
 func (UnimplementedOperatorServer) StartDrill(context.Context, *PutDrill) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method StartDrill not implemented")
+}
+func (UnimplementedOperatorServer) AbortDrill(context.Context, *AbortDrillRequest) (*DrillState, error) {
+	return nil, status.Error(codes.Unimplemented, "method AbortDrill not implemented")
 }
 func (UnimplementedOperatorServer) ReportDrill(context.Context, *DrillReport) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportDrill not implemented")
@@ -3149,6 +3167,24 @@ func _Operator_StartDrill_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_AbortDrill_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AbortDrillRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).AbortDrill(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_AbortDrill_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).AbortDrill(ctx, req.(*AbortDrillRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_ReportDrill_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DrillReport)
 	if err := dec(in); err != nil {
@@ -3401,6 +3437,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Operator_StartDrill_Handler,
 		},
 		{
+			MethodName: "AbortDrill",
+			Handler:    _Operator_AbortDrill_Handler,
+		},
+		{
 			MethodName: "ReportDrill",
 			Handler:    _Operator_ReportDrill_Handler,
 		},
@@ -3432,5 +3472,113 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
+	Metadata: "protocol/rpc/core.proto",
+}
+
+const (
+	Drills_Check_FullMethodName = "/barrage.rpc.v1.Drills/Check"
+)
+
+// DrillsClient is the client API for Drills service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Drills is called during a drill, over connections that the drill does not disturb. 0.5.0 does not have it.
+type DrillsClient interface {
+	// Check says whether the drill goes on. From then on, drills spare the connection of a caller that is an operator.
+	Check(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*DrillState, error)
+}
+
+type drillsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewDrillsClient(cc grpc.ClientConnInterface) DrillsClient {
+	return &drillsClient{cc}
+}
+
+func (c *drillsClient) Check(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*DrillState, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DrillState)
+	err := c.cc.Invoke(ctx, Drills_Check_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// DrillsServer is the server API for Drills service.
+// All implementations must embed UnimplementedDrillsServer
+// for forward compatibility.
+//
+// Drills is called during a drill, over connections that the drill does not disturb. 0.5.0 does not have it.
+type DrillsServer interface {
+	// Check says whether the drill goes on. From then on, drills spare the connection of a caller that is an operator.
+	Check(context.Context, *StatusRequest) (*DrillState, error)
+	mustEmbedUnimplementedDrillsServer()
+}
+
+// UnimplementedDrillsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedDrillsServer struct{}
+
+func (UnimplementedDrillsServer) Check(context.Context, *StatusRequest) (*DrillState, error) {
+	return nil, status.Error(codes.Unimplemented, "method Check not implemented")
+}
+func (UnimplementedDrillsServer) mustEmbedUnimplementedDrillsServer() {}
+func (UnimplementedDrillsServer) testEmbeddedByValue()                {}
+
+// UnsafeDrillsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to DrillsServer will
+// result in compilation errors.
+type UnsafeDrillsServer interface {
+	mustEmbedUnimplementedDrillsServer()
+}
+
+func RegisterDrillsServer(s grpc.ServiceRegistrar, srv DrillsServer) {
+	// If the following call panics, it indicates UnimplementedDrillsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Drills_ServiceDesc, srv)
+}
+
+func _Drills_Check_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DrillsServer).Check(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Drills_Check_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DrillsServer).Check(ctx, req.(*StatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Drills_ServiceDesc is the grpc.ServiceDesc for Drills service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Drills_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "barrage.rpc.v1.Drills",
+	HandlerType: (*DrillsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Check",
+			Handler:    _Drills_Check_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "protocol/rpc/core.proto",
 }

@@ -107,6 +107,9 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 	fmt.Fprintf(&b, "nodes     %d of %d reachable\n", len(st.GetNodes()), len(st.GetNodes())+len(st.GetUnreachable()))
 	fmt.Fprintf(&b, "edges     %d\n", len(st.GetState().GetEdges()))
 	fmt.Fprintf(&b, "survives  %s\n", s.Survives)
+	if s.Drill != nil {
+		fmt.Fprintf(&b, "drill     %s\n", operator.Printable(s.Drill.String()))
+	}
 	for _, change := range s.Changes {
 		fmt.Fprintf(&b, "changing  %s\n", operator.Printable(change))
 	}
@@ -123,6 +126,9 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 	for _, p := range s.Problems {
 		if p.Source != "" && p.Region != "" {
 			p.Source += " (" + p.Region + ")"
+		}
+		if p.Drill {
+			p.Cause += " (caused by the drill)"
 		}
 		fmt.Fprintf(&b, "- %s\n  %s\n", operator.Printable(p.String()), p.Runbook)
 	}

@@ -755,11 +755,7 @@ function start2(regions) {
   ask({
     title: "Start a drill?",
     content: [
-      el(
-        "p",
-        { class: "warning" },
-        "This is a real outage, and real users are affected. Only a drill that cuts or slows a link can be ended early."
-      ),
+      el("p", { class: "warning" }, "This is a real outage, and real users are affected. You can end it early at any time."),
       field("Fault", part),
       field("Target", name),
       otherField,
@@ -796,12 +792,13 @@ function drillsPanel(title, source, regions, link) {
   return panel(
     title,
     source,
-    ({ running, left_ms, drill }) => {
+    ({ running, left_ms, drill, aborted }) => {
       if (!drill) return empty("There has been no drill yet.");
+      if (aborted) return note(`The last drill was aborted: ${aborted}. ${describe(drill)}`);
       if (!running) return note(`No drill is running. The last one: ${describe(drill)}`);
       return [
         el("p", {}, tag(`running, ${duration(left_ms)} left`, "warn"), ` ${describe(drill)}`),
-        may("operator") && drill.other && buttons(button("End the drill", end))
+        may("operator") && buttons(button("End the drill", end))
       ];
     },
     { tools: [link, tools] }
@@ -918,10 +915,12 @@ var TONES2 = {
   recovered: "accent",
   failed: "bad",
   not_recovered: "bad",
-  inconclusive: "warn"
+  inconclusive: "warn",
+  aborted: "warn"
 };
 function limits({ verdict, test_clients, findings }) {
   if (verdict === "pending") return "The verdict and the whole timeline follow after the outage.";
+  if (verdict === "aborted") return "The drill was ended early, so it proves nothing.";
   if (findings.length === 0) return "No process has reported on this drill.";
   return !test_clients && "No test clients have reported, so lost messages and waits are not known. The command barrage drill measures them.";
 }

@@ -27,6 +27,7 @@ type Region struct {
 	Metrics   string   // URL of the edge's metrics
 	Predictor *ops.Ops // the listener for its predictor
 	State     func() (*rpc.ControlState, <-chan struct{})
+	Drill     func() *rpc.DrillState
 }
 
 // Config connects a demo to its dev server.
@@ -117,10 +118,10 @@ func (d *Demo) ServeOutage(w http.ResponseWriter, r *http.Request) {
 
 // downFor returns how much longer a drill keeps the region off the network, or 0. Operators' drills count too.
 func (r Region) downFor() time.Duration {
-	state, _ := r.State()
+	state := r.Drill()
 	d := state.GetDrill()
 	elapsed := time.Since(time.UnixMilli(d.GetDayMs())) // DayMs is the wall-clock time at which the outage begins
-	if d.GetPart() != rpc.PartRegion || d.GetName() != r.Name || elapsed < 0 {
+	if d.GetPart() != rpc.PartRegion || d.GetName() != r.Name || elapsed < 0 || state.GetAborted() != "" {
 		return 0
 	}
 	return max(time.Duration(d.GetForMs())*time.Millisecond-elapsed, 0)

@@ -192,7 +192,7 @@ func (s *site) partition(t *testing.T) {
 	for _, o := range []*office{s.eu, s.ap} {
 		o.until(t, "GET /v1/replicas", "", http.StatusOK, "unreachable:[]")
 		o.until(t, "DELETE /v1/drill", "", http.StatusOK, "running:false")
-		o.until(t, "GET /v1/drills", "", http.StatusOK, "verdict:recovered", "test_clients:false")
+		o.until(t, "GET /v1/drills", "", http.StatusOK, "verdict:aborted", "test_clients:false")
 	}
 }
 

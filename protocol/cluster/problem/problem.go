@@ -37,6 +37,7 @@ type Item struct {
 	Cause   string `json:"cause"`
 	Runbook string `json:"runbook" doc:"URL of the page that says what to do"`
 	Symptom bool   `json:"symptom,omitempty" doc:"it is what users experience, and the other problems may explain it"`
+	Drill   bool   `json:"drill,omitempty" doc:"a running drill causes it"`
 }
 
 // String returns the source and the cause.
@@ -58,13 +59,17 @@ type Summary struct {
 	Cluster  string                     `json:"cluster"`
 	Survives string                     `json:"survives" doc:"which further loss the cluster survives now, for people"`
 	Problems []Item                     `json:"problems" doc:"symptoms first, then causes in the whole cluster, then by region and source"`
+	Drill    *CurrentDrill              `json:"drill,omitempty" doc:"absent: none is running or has just been aborted"`
 	Changes  []string                   `json:"changes,omitempty" doc:"differences between edges that a rolling change can explain; they become problems if they last"`
 }
 
 // Summarize evaluates the status of a cluster.
 func Summarize(st *rpc.ClusterStatusResponse, now time.Time) Summary {
 	all := survey.WithRelayed(st)
-	return Summary{Service: experience.OfRegions(all), Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now), Changes: changes(all)}
+	return Summary{
+		Service: experience.OfRegions(all), Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now),
+		Drill: currentDrill(st, now), Changes: changes(all),
+	}
 }
 
 // Healthy reports whether the service of every region is known, and nothing needs an operator.
@@ -76,6 +81,7 @@ func (s Summary) Healthy() bool {
 // List returns the problems of a cluster: first the symptoms, and then their possible causes. The result is never nil.
 func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
+	drill := runningDrill(st)
 	badLinks := survey.BadLinks(st)
 	for _, text := range badLinks.Describe() {
 		l.add("", "", ReplicaMissing.Because("%s", text))
@@ -107,6 +113,8 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 			l.add(r.GetName(), "", RegionOutOfService.Because("region %s has been %s since %s", r.GetName(), r.GetState(), since.UTC().Format(time.RFC3339)))
 		}
 	}
+
+	l.explainByDrill(drill)
 
 	// Each core machine finds this, and it is not the fault of any.
 	for i, item := range l {

@@ -51,7 +51,9 @@ func TestLinkDrillAffectsOnlyThatLink(t *testing.T) {
 			}
 			us, ap := connect("us:1", "10.0.0.1:1"), connect("ap:1")
 			watch := func() (*rpc.ControlState, <-chan struct{}) { return state, nil }
-			go s.Follow(t.Context(), "eu", rpc.PartCore, "c1", watch, func() int64 { return 1 }, slog.New(slog.DiscardHandler))
+			go s.Follow(t.Context(), Process{
+				Region: "eu", Part: rpc.PartCore, Name: "c1", Watch: watch, Now: func() int64 { return 1 }, Supervise: neverAbort, Log: slog.New(slog.DiscardHandler),
+			})
 			synctest.Wait()
 
 			began := time.Now()

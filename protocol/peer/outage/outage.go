@@ -6,7 +6,6 @@ package outage
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/peer/delay"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
-	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A Switch is between a process and the network. In its zero value there is no outage.
@@ -80,75 +78,13 @@ func (s *Switch) endOutage() {
 	}
 }
 
-// maxLead bounds the wait for the start of a drill, in case a clock is wrong.
-const maxLead = 2 * time.Second
-
-// A Watch returns the control state, and a channel that is ready when it may have changed.
-type Watch func() (*rpc.ControlState, <-chan struct{})
-
-// Follow partitions the process from the network during each drill that includes it, until
-// ctx ends. now returns core's time in Unix milliseconds. The process cannot hear from
-// core during an outage, so it measures the duration with its own clock. region, part (the kind of process) and name
-// identify this process.
-func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Watch, now func() int64, log *slog.Logger) {
-	defer s.endOutage()
-	var lastBeginMS int64 // start of the last drill that included this process
-	for ctx.Err() == nil {
-		state, changed := watch()
-		drill := state.GetDrill()
-		nowMS := now()
-		link := newLinkFault(state, region)
-		isNew := drill.GetBeginsMs() != lastBeginMS && drill.GetForMs() != 0 && nowMS < rpc.DrillEnd(drill)
-		includesUs := link != nil || rpc.DrillHits(drill, region, part, name)
-		if !isNew || !includesUs {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-			continue
-		}
-
-		lastBeginMS = drill.GetBeginsMs()
-		lead := min(ms(lastBeginMS-nowMS), maxLead)
-		length := min(ms(rpc.DrillEnd(drill)-max(nowMS, lastBeginMS)), ms(int64(drill.GetForMs()))) // a slow clock must not make the outage longer
-
-		begin, end := s.beginOutage, s.endOutage
-		if link != nil {
-			begin = func() { s.link.Store(link) }
-			end = func() { s.restoreLink(link) }
-			log.Warn("a drill disturbs the link between two regions", "drill", drill.GetPart(), "regions", drill.GetName()+" "+drill.GetOther(), "in", max(lead, 0), "for", length, "reason", drill.GetReason())
-		} else {
-			log.Warn("a drill disconnects this process from the network", "in", max(lead, 0), "for", length, "reason", drill.GetReason())
-		}
-
-		if pause(ctx, lead, drill, watch) {
-			begin()
-			pause(ctx, length, drill, watch)
-			end()
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		log.Warn("the drill is over: this process is back on the network")
-	}
-}
-
-func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
-
-// pause waits during a drill. It returns false if ctx ends first, or if core ends or replaces the
-// drill of a link.
-func pause(ctx context.Context, wait time.Duration, d *rpc.Drill, watch Watch) bool {
-	for over := time.After(wait); ; {
-		state, changed := watch()
-		if next := state.GetDrill(); rpc.IsLinkDrill(d) && next != nil && rpc.DrillEnd(next) != rpc.DrillEnd(d) {
-			return false
-		}
-		select {
-		case <-changed:
-		case <-over:
-			return ctx.Err() == nil
-		case <-ctx.Done():
-			return false
+// Spare exempts the accepted connection from an address from all outages that have not begun yet.
+func (s *Switch) Spare(remote net.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if c.to == "" && !c.partitioned() && c.RemoteAddr().String() == remote.String() {
+			c.spared.Store(true)
 		}
 	}
 }
@@ -224,10 +160,15 @@ type conn struct {
 	outagesBefore uint64      // number of outages before it was opened
 	to            string      // the address that was dialled; "": it was accepted
 	severed       atomic.Bool // its link was partitioned while it was open
+	spared        atomic.Bool // see Spare
 	delayedWrites delay.Line  // queues the writes while the link is delayed
 }
 
 func (c *conn) partitioned() bool {
+	if c.spared.Load() {
+		return false
+	}
+
 	f := c.s.faultOf(c.to)
 	partitioned := f != nil && f.delay == 0
 	return partitioned || c.severed.Load() || c.s.outages.Load() != c.outagesBefore

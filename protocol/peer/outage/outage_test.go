@@ -116,6 +116,39 @@ func TestOutageIsSilent(t *testing.T) {
 	}
 }
 
+func neverAbort(ctx context.Context, _ *rpc.Drill, confirm func()) {
+	confirm()
+	<-ctx.Done()
+}
+
+func edgeInEU(watch func() (*rpc.ControlState, <-chan struct{}), supervise func(context.Context, *rpc.Drill, func())) Process {
+	return Process{
+		Region: "eu", Part: rpc.PartEdge, Name: "e1", Watch: watch, Now: func() int64 { return time.Now().UnixMilli() },
+		Supervise: supervise, Log: slog.New(slog.DiscardHandler),
+	}
+}
+
+func TestOutageLastsFromConfirmationToAbort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := &rpc.ControlState{Drill: &rpc.Drill{Part: rpc.PartRegion, Name: "eu", BeginsMs: time.Now().UnixMilli(), ForMs: 60_000}}
+		watch := func() (*rpc.ControlState, <-chan struct{}) { return state, nil }
+		supervise := func(_ context.Context, _ *rpc.Drill, confirm func()) {
+			time.Sleep(3 * time.Second)
+			confirm()
+			time.Sleep(2 * time.Second)
+		}
+		var s Switch
+		go s.Follow(t.Context(), edgeInEU(watch, supervise))
+
+		for i, want := range []bool{false, true, false, false} {
+			time.Sleep(2 * time.Second)
+			if got := s.Active(); got != want {
+				t.Errorf("after %d s: outage is %v, want %v", 2*(i+1), got, want)
+			}
+		}
+	})
+}
+
 func TestFollowMeasuresTheOutageWithItsOwnClock(t *testing.T) {
 	for name, c := range map[string]struct {
 		drill *rpc.Drill // BeginsMs is relative to when the process learns of the drill
@@ -142,7 +175,7 @@ func TestFollowMeasuresTheOutageWithItsOwnClock(t *testing.T) {
 				ended := make(chan struct{})
 				go func() {
 					defer close(ended)
-					s.Follow(ctx, "eu", rpc.PartEdge, "e1", watch, func() int64 { return time.Now().UnixMilli() }, slog.New(slog.DiscardHandler))
+					s.Follow(ctx, edgeInEU(watch, neverAbort))
 				}()
 				time.Sleep(checkEvery)
 				began := time.Now()

@@ -23,10 +23,12 @@ const TONES: Record<string, Tone> = {
   failed: "bad",
   not_recovered: "bad",
   inconclusive: "warn",
+  aborted: "warn",
 };
 
 function limits({ verdict, test_clients, findings }: DrillRecord) {
   if (verdict === "pending") return "The verdict and the whole timeline follow after the outage.";
+  if (verdict === "aborted") return "The drill was ended early, so it proves nothing.";
   if (findings.length === 0) return "No process has reported on this drill.";
   return (
     !test_clients &&

@@ -63,11 +63,7 @@ function start(regions: Region[]) {
   ask({
     title: "Start a drill?",
     content: [
-      el(
-        "p",
-        { class: "warning" },
-        "This is a real outage, and real users are affected. Only a drill that cuts or slows a link can be ended early.",
-      ),
+      el("p", { class: "warning" }, "This is a real outage, and real users are affected. You can end it early at any time."),
       field("Fault", part),
       field("Target", name),
       otherField,
@@ -96,6 +92,7 @@ interface DrillStatus {
   running: boolean;
   left_ms: number;
   drill?: Drill;
+  aborted?: string;
 }
 
 export type CurrentDrill = Source<DrillStatus>;
@@ -117,12 +114,13 @@ export function drillsPanel(title: string, source: CurrentDrill, regions: Region
   return panel(
     title,
     source,
-    ({ running, left_ms, drill }) => {
+    ({ running, left_ms, drill, aborted }) => {
       if (!drill) return empty("There has been no drill yet.");
+      if (aborted) return note(`The last drill was aborted: ${aborted}. ${describe(drill)}`);
       if (!running) return note(`No drill is running. The last one: ${describe(drill)}`);
       return [
         el("p", {}, tag(`running, ${duration(left_ms)} left`, "warn"), ` ${describe(drill)}`),
-        may("operator") && drill.other && buttons(button("End the drill", end)),
+        may("operator") && buttons(button("End the drill", end)),
       ];
     },
     { tools: [link, tools] },

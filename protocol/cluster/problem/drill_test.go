@@ -1,0 +1,47 @@
+package problem
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestDrillExplainsOnlyItsOwnProblems(t *testing.T) {
+	voters := []string{"eu", "us", "ap"}
+	st := &rpc.ClusterStatusResponse{
+		State: &rpc.ControlState{Cluster: "c", Drill: &rpc.Drill{Part: rpc.PartRegion, Name: "us"}},
+		Nodes: []*rpc.NodeStatus{{Node: &rpc.Node{Id: "eu", Region: "eu"}, Shards: []*rpc.ShardStatus{{Voters: voters}}}},
+	}
+	for _, id := range voters {
+		st.State.Nodes = append(st.State.Nodes, &rpc.Node{Id: id, Region: id, Voter: true})
+	}
+	runbooks := func() map[string]string {
+		bySource := map[string]string{}
+		for _, item := range List(st, time.Now()) {
+			bySource[item.Source] += item.Runbook
+		}
+		return bySource
+	}
+
+	st.DrillLeftMs = new(uint32(30_000))
+	during := runbooks()
+	if got := during["core node us"]; got != drillPage {
+		t.Errorf("the drilled node links to %q", got)
+	}
+	if got := during["core node ap"]; got != ReplicaMissing.Runbook() {
+		t.Errorf("the failed node links to %q", got)
+	}
+	if got := during[""]; strings.Contains(got, string(LostMajority)) {
+		t.Errorf("during the drill, the cluster links to %q", got)
+	}
+	if got := Summarize(st, time.Now()).Drill; got == nil || !strings.HasPrefix(got.String(), "region us runs for another 30s") {
+		t.Errorf("the summary has the drill %v", got)
+	}
+
+	st.DrillLeftMs = new(uint32(0))
+	if got := runbooks()[""]; !strings.Contains(got, string(LostMajority)) {
+		t.Errorf("after the drill, the cluster links to %q", got)
+	}
+}
