@@ -58,7 +58,8 @@ func TestUnusableLeaderIsReplaced(t *testing.T) {
 	edge.publish("lobby", "ann", "large", strings.Repeat("x", 2000))
 
 	await.True(t, "another node leads the rooms and control", func() bool { return c.leads(1) != leader && c.leads(0) != leader })
-	mustEqual(t, "seq of the large message", edge.published()[0].GetSeq(), 2)
+	results := edge.published()
+	mustEqual(t, "seq of the large message", results[len(results)-1].GetSeq(), 2)
 
 	operator := c.operator(follower)
 	await.True(t, "the status names the node", func() bool {

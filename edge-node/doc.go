@@ -20,7 +20,7 @@
 //	rules              filter rules, and the client of the moderation hook
 //	backend            signed HTTP calls with a circuit breaker, for admission and rules
 //	rebalance          when an edge with too many clients asks some to move, and which
-//	activity           reports live figures to core, for the console
+//	activity           measures the service that users get, and reports it to core
 //	routing            which other edges a client can use, and when it should reconnect
 //	heartbeat          learns how long networks keep idle connections; pure
 //	heartbeat/monitor  sends heartbeats, and shares what was learnt with other edges

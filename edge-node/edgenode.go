@@ -71,8 +71,6 @@ type Options struct {
 	OwnsProcess bool
 	// ForeignMemory returns the bytes of the process that do not count against the edge's budget; nil: none.
 	ForeignMemory func() int64
-	// UsersBefore is the result of Edge.Users before a restart. If those users are refused now, the edge reports a lockout.
-	UsersBefore int
 	// BackEnds is the result of Edge.BackEnds before a restart.
 	BackEnds []string
 }
@@ -397,7 +395,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 
 	if e.reporter, err = activity.NewReporter(activity.ReporterOptions{
 		Meter: &e.meter, Stalled: func() bool { return e.core.Service().Problem != nil }, Send: e.core.ReportActivity,
-		UsersBefore: opts.UsersBefore, Log: opts.Log, Registry: opts.Registry,
+		Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
@@ -411,7 +409,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 		return err
 	}
 
-	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.health(), e.overload, opts.Registry)
+	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.health(), e.overload, &e.meter, opts.Registry)
 	return err
 }
 
@@ -455,9 +453,6 @@ func (e *Edge) State() *rpc.ControlState {
 
 // Record returns how the cluster's state lists this edge while it has a lease, without its figures.
 func (e *Edge) Record() *rpc.Edge { return e.core.Record() }
-
-// Users returns the number of connected clients, without canaries.
-func (e *Edge) Users() int { return e.meter.Users() }
 
 // BackEnds returns the addresses from which back ends have called the clients' port. The edge must have Options.PageAPI.
 func (e *Edge) BackEnds() []string { return e.listeners.shared.BackEnds() }

@@ -153,14 +153,16 @@ func openListeners(ctx context.Context, cfg Config, opts Options, m *overload.Ma
 		l.refused.WithLabelValues(reason)
 	}
 
+	logRejection := logRejected(log, proxies.Client)
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Compress: cfg.Compress, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
-		Refused: func(reason string) {
-			l.refused.WithLabelValues(reason).Inc()
-			meter.HandshakeRefused(reason)
+		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
+		Rejected: func(reason string, r *http.Request) {
+			logRejection(reason, r)
+			meter.HandshakeRefused(net.TCPAddrFromAddrPort(proxies.Client(r)), reason)
 		},
-		Rejected: logRejected(log, proxies.Client),
-		Close:    l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),
+		TLSAbandoned: func(client net.Addr) { meter.HandshakeRefused(client, "tls") },
+		Close:        l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),
 	}
 
 	defer func() {
@@ -300,6 +302,7 @@ func (l *listeners) open(e *Edge, opts Options) error {
 
 	l.server = transport.NewHTTPServerWithPost(mux, tracks.DPlayerPath)
 	transport.CountRefused(l.server, l.options.Refused)
+	transport.ReportAbandonedTLS(l.server, l.options)
 	l.apiServer = api.NewServer(e.api)
 	if l.shared != nil {
 		l.shared.Configure(l.server, l.apiServer)

@@ -20,15 +20,13 @@ type activityService struct {
 
 	attachments activity.Attachments
 
-	audiences activity.Audiences
 	forecasts activity.Forecasts
 	problems  activity.Problems
 }
 
 // Report keeps the figures of an edge.
 func (a *activityService) Report(_ context.Context, figures *rpc.EdgeActivity) (*rpc.ActivityKept, error) {
-	response := &rpc.ActivityKept{UsersLost: a.audiences.LostPerEdge(figures.GetRegion())}
-	return response, a.edges.Record(figures, time.Now())
+	return &rpc.ActivityKept{}, a.edges.Record(figures, time.Now())
 }
 
 // Read returns the figures of the edges that report to this node, and the busiest rooms of its replicas.

@@ -35,7 +35,6 @@ func (s *Server) followShares(ctx context.Context) {
 
 		s.shares.Store(share.New(state))
 		s.headroom.Store(headroom.New(state, overdue...))
-		s.activity.audiences.Observe(state, time.Now())
 	}
 }
 

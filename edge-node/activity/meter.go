@@ -1,6 +1,8 @@
 package activity
 
 import (
+	"errors"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -13,59 +15,102 @@ type Meter struct {
 	users atomic.Int64
 
 	connects atomic.Uint64
-	joins    atomic.Uint64
 	refused  [experience.NumReasons]atomic.Uint64
 	shed     atomic.Uint64
-	expired  atomic.Uint64
 
 	failed  atomic.Uint64
 	acks    [experience.NumBuckets]atomic.Uint64
 	ackTime atomic.Int64 // the sum of acks, as a time.Duration
 	ages    [experience.NumBuckets]atomic.Uint64
 
+	requests sampler
+	volume   volume
+
+	connecting, joining, speaking step
+
 	// period is the number of reports so far. It spares the hot path a look at the clock.
 	period atomic.Uint32
-}
-
-// For returns the meter for a user, which is nil for a canary.
-func (m *Meter) For(user string) *Meter {
-	if experience.IsCanaryUser(user) {
-		return nil
-	}
-	return m
 }
 
 // Users returns the number of connected users.
 func (m *Meter) Users() int { return int(m.users.Load()) }
 
 // Connected counts a user whose new connection was accepted. Disconnected must follow.
-func (m *Meter) Connected() {
-	if m != nil {
-		m.users.Add(1)
-		m.connects.Add(1)
+func (m *Meter) Connected(user Person, address net.Addr) {
+	if m == nil || user.isNobody() {
+		return
 	}
+
+	m.users.Add(1)
+	m.connects.Add(1)
+	m.connecting.succeeded(user)
+	m.connecting.succeeded(PersonAt(address))
 }
 
 // Disconnected counts the end of a connection. closed is nil if the edge did not end it.
-func (m *Meter) Disconnected(closed *protocol.Error) {
+func (m *Meter) Disconnected(user Person, closed *protocol.Error) {
+	if m == nil || user.isNobody() {
+		return
+	}
+	m.users.Add(-1)
+
+	// The edge has not accepted what the client has sent, and the client will not come back.
+	if closed != nil && !closed.Code.Reconnect() && closed.Code != protocol.CloseReplaced {
+		m.speaking.refused(user, closed)
+	}
+}
+
+// ConnectRefused counts a connection that has ended before its user was connected.
+func (m *Meter) ConnectRefused(person Person, refusal *protocol.Error) {
+	if m != nil && !person.isNobody() {
+		m.EntryFailed(refusal.Code)
+		m.connecting.refused(person, refusal)
+	}
+}
+
+// TokenRefused is ConnectRefused for a verifier's error.
+func (m *Meter) TokenRefused(address net.Addr, err error) {
 	if m == nil {
 		return
 	}
 
-	m.users.Add(-1)
-	if closed != nil && closed.Code == protocol.CloseTokenExpired {
-		m.expired.Add(1)
+	if refusal, hasCode := errors.AsType[*protocol.Error](err); hasCode {
+		m.EntryFailed(refusal.Code)
+	}
+	m.connecting.tokenRefused(address, err)
+}
+
+// TokenRevoked counts a connect with a token that a moderator or the application has revoked.
+func (m *Meter) TokenRevoked(user Person) {
+	if m != nil {
+		m.EntryFailed(protocol.CloseTokenExpired)
+		m.connecting.observe(user, experience.Attempt{Outcome: experience.Moderated})
+	}
+}
+
+// RequestAuthenticated counts a request to the server API whose token was accepted.
+func (m *Meter) RequestAuthenticated(caller Person) {
+	if m != nil {
+		m.connecting.succeeded(caller)
 	}
 }
 
 // Joined counts a join that has succeeded.
-func (m *Meter) Joined() {
+func (m *Meter) Joined(user Person) {
 	if m != nil {
-		m.joins.Add(1)
+		m.joining.succeeded(user)
 	}
 }
 
-// EntryFailed counts a connect or a join that has ended with a code.
+// JoinRefused counts a join that has not.
+func (m *Meter) JoinRefused(user Person, refusal *protocol.Error) {
+	if m != nil && !user.isNobody() {
+		m.EntryFailed(refusal.Code)
+		m.joining.refused(user, refusal)
+	}
+}
+
+// EntryFailed counts an attempt to connect or to join that has ended with a code, but not who has made it.
 func (m *Meter) EntryFailed(code protocol.Code) {
 	if m == nil {
 		return
@@ -78,11 +123,15 @@ func (m *Meter) EntryFailed(code protocol.Code) {
 	}
 }
 
-// HandshakeRefused counts a reason of transport.Options.Refused.
-func (m *Meter) HandshakeRefused(cause string) {
-	if reason, isRefusal := experience.RefusalOfHandshake(cause); isRefusal {
-		m.refused[reason].Add(1)
+// HandshakeRefused counts a client whose origin, upgrade or TLS has failed, which cause names as transport.Options.Refused does.
+func (m *Meter) HandshakeRefused(address net.Addr, cause string) {
+	reason := experience.Handshake
+	if cause == "origin" {
+		reason = experience.Origin
 	}
+
+	m.refused[reason].Add(1)
+	m.connecting.observe(PersonAt(address), experience.Attempt{Outcome: experience.Refused, Refusal: cause})
 }
 
 // Delivered counts a batch of a room's chat that was written to viewers.
@@ -92,18 +141,25 @@ func (m *Meter) Delivered(room string, age time.Duration, viewers int) {
 	}
 }
 
-// endPeriod returns all counts so far.
-func (m *Meter) endPeriod() experience.Counts {
+// endPeriod returns all that has been counted so far.
+func (m *Meter) endPeriod() experience.Sample {
 	m.period.Add(1)
-	return m.counts()
+
+	users := m.Users()
+	return experience.Sample{
+		At:         time.Now(),
+		Counts:     m.counts(),
+		Users:      users,
+		Connecting: m.connecting.count(users),
+		Joining:    m.joining.count(users),
+		Speaking:   m.speaking.count(users),
+	}
 }
 
 func (m *Meter) counts() experience.Counts {
 	counts := experience.Counts{
 		Connects: m.connects.Load(),
-		Joins:    m.joins.Load(),
 		Shed:     m.shed.Load(),
-		Expired:  m.expired.Load(),
 		Failed:   m.failed.Load(),
 	}
 	for reason := range m.refused {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -18,8 +17,6 @@ type ReporterOptions struct {
 	Meter   *Meter
 	Stalled func() bool // whether core does not serve the edge
 	Send    func(context.Context, *rpc.EdgeActivity) (*rpc.ActivityKept, error)
-	// UsersBefore is how many users the edge had before a restart, if that is known.
-	UsersBefore int
 
 	Log      *slog.Logger
 	Registry prometheus.Registerer
@@ -29,9 +26,8 @@ type ReporterOptions struct {
 type Reporter struct {
 	opts ReporterOptions
 
-	judge     experience.Judge
-	usersLost int      // from core's last response
-	symptoms  []string // of the last verdict
+	judge    experience.Judge
+	symptoms []string // of the last verdict
 
 	symptomGauges *prometheus.GaugeVec
 	outcomeGauges *prometheus.GaugeVec
@@ -61,19 +57,16 @@ func NewReporter(opts ReporterOptions) (*Reporter, error) {
 func (r *Reporter) Send(ctx context.Context, report *rpc.EdgeActivity) error {
 	report.Experience = r.evaluate()
 
-	response, err := r.opts.Send(ctx, report)
-	r.usersLost = int(response.GetUsersLost())
+	_, err := r.opts.Send(ctx, report)
 	return err
 }
 
 func (r *Reporter) evaluate() *rpc.Experience {
-	verdict := r.judge.Observe(experience.Sample{
-		At:        time.Now(),
-		Counts:    r.opts.Meter.endPeriod(),
-		Users:     r.opts.Meter.Users(),
-		UsersLost: max(r.usersLost, r.opts.UsersBefore),
-		Stalled:   r.opts.Stalled(),
-	})
+	sample := r.opts.Meter.endPeriod()
+	sample.Stalled = r.opts.Stalled()
+
+	verdict := r.judge.Observe(sample)
+	r.opts.Meter.volume.report(verdict, sample.At)
 	r.export(verdict)
 
 	switch {
@@ -81,7 +74,8 @@ func (r *Reporter) evaluate() *rpc.Experience {
 	case len(verdict.Symptoms) == 0:
 		r.opts.Log.Info("users are served well again")
 	default:
-		r.opts.Log.Warn("users are not served well; run barrage status", "symptoms", verdict.Symptoms)
+		r.opts.Log.Warn("users are not served well; run barrage status", "symptoms", verdict.Symptoms,
+			"entering", verdict.Entering.Refusal, "speaking", verdict.Speaking.Refusal)
 	}
 	r.symptoms = verdict.Symptoms
 	return verdict

@@ -3,6 +3,7 @@ package activity
 import (
 	"testing"
 
+	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
 )
 
@@ -24,19 +25,19 @@ func TestSenderWeighsTheSameHoweverMuchItSends(t *testing.T) {
 		"similar name":    {"canary-wharf:ann", true, protocol.Unavailable, periods, periods},
 	} {
 		var meter Meter
-		sender := SenderMeter{Meter: meter.For(tc.user)}
+		sender := meter.NewSender(&auth.Claims{User: tc.user})
 
 		for range periods {
 			for range 100 {
 				if tc.accepted {
 					sender.Accepted(0)
 				}
-				sender.Refused(tc.refusal)
+				sender.Refused(&protocol.Error{Code: tc.refusal})
 			}
 			meter.endPeriod()
 		}
 
-		counts := meter.endPeriod()
+		counts := meter.endPeriod().Counts
 		if got := counts.Acks[0]; got != tc.wantAcks {
 			t.Errorf("%s: got %d accepted messages, want %d", name, got, tc.wantAcks)
 		}
@@ -56,7 +57,7 @@ func TestOnlyACanarysRoomIsLeftOut(t *testing.T) {
 		var meter Meter
 		meter.Delivered(room, 0, 1)
 
-		if got := meter.endPeriod().Ages[0]; got != want {
+		if got := meter.endPeriod().Counts.Ages[0]; got != want {
 			t.Errorf("%s: got %d deliveries, want %d", room, got, want)
 		}
 	}

@@ -6,13 +6,16 @@ package api
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rooms"
@@ -47,6 +50,7 @@ type API struct {
 	mux      *http.ServeMux
 	document []byte
 	overload *overload.Manager
+	meter    *activity.Meter
 	requests *prometheus.CounterVec
 
 	serving   overload.Shares // bytes of the requests being served
@@ -55,9 +59,10 @@ type API struct {
 }
 
 // New makes the API.
-func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, health Health, m *overload.Manager, reg prometheus.Registerer) (*API, error) {
+func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, health Health, m *overload.Manager, meter *activity.Meter, reg prometheus.Registerer) (*API, error) {
 	a := &API{
-		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), overload: m, serving: overload.Shares{Limit: maxRequestBytes},
+		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), overload: m, meter: meter,
+		serving: overload.Shares{Limit: maxRequestBytes},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_edge_api_requests_total", Help: "Server API requests, by operation and HTTP status.",
 		}, []string{"operation", "status"}),
@@ -175,11 +180,15 @@ func (a *API) authenticate(r *http.Request) (*auth.Claims, error) {
 
 	claims, err := a.verifier.VerifyRequest(r.Context(), strings.TrimSpace(raw))
 	if err != nil {
+		peer, _ := netip.ParseAddrPort(r.RemoteAddr) // if that fails, all such callers count as one
+		a.meter.TokenRefused(net.TCPAddrFromAddrPort(peer), err)
 		return nil, auth.Reply(err)
 	}
 	if err := a.revoked.Check(claims); err != nil {
 		return nil, auth.Reply(err)
 	}
+
+	a.meter.RequestAuthenticated(activity.PersonOf(claims))
 	return claims, nil
 }
 

@@ -153,7 +153,7 @@ func (v *Verifier) Close() {
 }
 
 // Verify checks a token when a client connects. If the issuer's keys have to be fetched,
-// it waits a few seconds at most, or until ctx ends. The error is a *protocol.Error with
+// it waits a few seconds at most, or until ctx ends. The error is a *Refusal with
 // a close code: CloseTokenExpired, CloseOverloaded (the issuer's keys are not available;
 // RetryAfter says when to retry) or CloseUnauthenticated. Its message says what to do.
 func (v *Verifier) Verify(ctx context.Context, raw string) (*Claims, error) {
@@ -162,22 +162,9 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*Claims, error) {
 		err = forClients(claims)
 	}
 	if err != nil {
-		return nil, v.refusal(err)
+		return nil, v.refusal(err, raw)
 	}
 	return claims, nil
-}
-
-// refusal counts an error of verify, and converts it to one with a close code.
-func (v *Verifier) refusal(r *verify.Refusal) *protocol.Error {
-	v.refused.WithLabelValues(r.Reason).Inc()
-	code := protocol.CloseUnauthenticated
-	switch {
-	case r.RetryAfter > 0:
-		code = protocol.CloseOverloaded
-	case r.Reason == verify.Expired:
-		code = protocol.CloseTokenExpired
-	}
-	return &protocol.Error{Code: code, Message: r.Message, RetryAfter: r.RetryAfter.Milliseconds()}
 }
 
 // Reply converts an error of Verify to the response to a refresh, which does not end the
@@ -205,7 +192,9 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, *verify.Ref
 		Tags: payload.Tags, Prefix: from.prefix, key: key,
 	}
 	if !claims.Reaches(payload.Subject) {
-		return nil, verify.Refuse("prefix", "the token's issuer is confined to the prefix %q, so its user (sub) must begin with that; if a provider chooses sub, sign chat tokens in your back end", from.prefix)
+		refused = verify.Refuse("prefix", "the token's issuer is confined to the prefix %q, so its user (sub) must begin with that; if a provider chooses sub, sign chat tokens in your back end", from.prefix)
+		refused.Signed = payload
+		return nil, refused
 	}
 
 	v.noteIgnored(payload, "profile", payload.BadProfile, &from.badProfile)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/verify"
 )
 
@@ -64,7 +65,7 @@ func (v *Verifier) VerifyRequest(ctx context.Context, raw string) (*Claims, erro
 
 	claims, err := v.verify(ctx, raw)
 	if err != nil {
-		return nil, v.refusal(err)
+		return nil, v.refusal(err, raw)
 	}
 	v.cache.add(&id, claims, now)
 	return claims, nil
@@ -75,5 +76,9 @@ func forClients(claims *Claims) *verify.Refusal {
 	if !claims.Service {
 		return nil
 	}
-	return verify.Refuse("for_servers", "the token has the claim service, or the verb speak, manage or delete_room, which are only for the server API; give clients a token without them")
+
+	refusal := verify.Refuse("for_servers", "the token has the claim service, or the verb speak, manage or delete_room, which are only for the server API; give clients a token without them")
+	refusal.Signed = &token.Payload{}
+	refusal.Signed.Subject = claims.User
+	return refusal
 }

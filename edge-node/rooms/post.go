@@ -98,7 +98,7 @@ func refusedForSettings(list []Post, outcomes []Outcome) (retries []Post, indexe
 // post makes one attempt to publish the messages.
 func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
 	r := &posts{request: request{claims: claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), unsettled: 1}
-	r.sender = Sender{svc: b.svc, publisher: r, caller: r.request, meter: b.svc.requestsMeter, isRequest: true, maxWaiting: maxWaitingPosts}
+	r.sender = Sender{svc: b.svc, publisher: r, caller: r.request, meter: b.svc.meter.NewRequest(claims), isRequest: true, maxWaiting: maxWaitingPosts}
 
 	for i := range list {
 		p := &r.list[i]
@@ -174,6 +174,10 @@ func (r *posts) settle(p *post, o Outcome) {
 func (r *posts) store(p *post, o Outcome) {
 	p.outcome = o
 	p.settled = true
+	if p.As != "" && !p.imported && r.claims.Service {
+		r.sender.meter.SpokeFor(p.As, o.Err)
+	}
+
 	if o.Err != nil && o.Err.Code.Temporary() {
 		if r.stuck == nil {
 			r.stuck = make(map[string]bool)

@@ -87,14 +87,13 @@ type Sender struct {
 
 // NewSender returns the Sender for a connection.
 func (s *Service) NewSender(p Publisher) *Sender {
-	meter := &activity.SenderMeter{Meter: s.meter.For(p.Claims().User)}
-	return &Sender{svc: s, publisher: p, caller: p, meter: meter, maxWaiting: maxWaiting, class: overload.Chat}
+	return &Sender{svc: s, publisher: p, caller: p, meter: s.meter.NewSender(p.Claims()), maxWaiting: maxWaiting, class: overload.Chat}
 }
 
 // CountRefusal counts a message that was refused. The Sender itself counts those that it reports to its Publisher.
 func (s *Sender) CountRefusal(err *protocol.Error) {
 	s.svc.CountRefusal(err)
-	s.meter.Refused(err.Code)
+	s.meter.Refused(err)
 }
 
 // Class returns the class of the last message, as a guess for the next one.
@@ -250,6 +249,7 @@ func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Erro
 	err := s.svc.core.Publish(*out, m)
 	if err == nil {
 		s.pending[out.Overtakes]++
+		s.meter.Sent(len(m.Text) + len(m.Data))
 	}
 	return err
 }

@@ -62,9 +62,6 @@ type Service struct {
 	log       *slog.Logger
 	met       *metrics
 
-	// requestsMeter counts all HTTP requests as one sender, because nothing outlives a request.
-	requestsMeter *activity.SenderMeter
-
 	policies       *policies
 	settings       *roomSettings
 	rates          *rates
@@ -96,10 +93,9 @@ func New(limits Limits, o Options) (*Service, error) {
 		hook:      o.Hook,
 		admission: o.Admission,
 		overload:  o.Overload, meter: o.Meter,
-		requestsMeter: &activity.SenderMeter{Meter: o.Meter},
-		region:        o.Region,
-		leeway:        o.Leeway,
-		log:           o.Log,
+		region: o.Region,
+		leeway: o.Leeway,
+		log:    o.Log,
 
 		policies:     &policies{core: o.Core, hub: o.Hub},
 		settings:     &roomSettings{hub: o.Hub},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/rebalance"
@@ -23,15 +24,27 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.refuse(id, protocol.Errorf(protocol.AlreadyConnected, "this connection has sent connect already; use refresh for a new token"))
 		return
 	}
+
+	// From here on, each refusal is counted where it is known whom it hits.
+	s.entryCounted = true
+	address := s.conn.Info().Remote
 	if c.GetVersion() > version {
-		s.end(protocol.Errorf(protocol.CloseVersion, "protocol version %d is not supported; use version %d", c.GetVersion(), version))
+		s.turnAway(activity.PersonAt(address), protocol.Errorf(protocol.CloseVersion, "protocol version %d is not supported; use version %d", c.GetVersion(), version))
 		return
 	}
 
 	lastResume := parseResume(c.GetResume())
-	claims, err := s.authenticate(c.GetToken(), lastResume.user)
+	claims, err := s.verify(c.GetToken(), lastResume.user)
 	if err != nil {
-		s.end(err)
+		s.srv.Meter.TokenRefused(address, err)
+		s.end(closeErrorOf(err))
+		return
+	}
+
+	user := activity.PersonOf(claims)
+	if revoked := s.srv.Revoked.Check(claims); revoked != nil {
+		s.srv.Meter.TokenRevoked(user)
+		s.end(revoked)
 		return
 	}
 
@@ -44,7 +57,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	disconnected := answer != serveNormally
 
 	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Query{User: claims.User, Name: claims.Name, Tags: claims.Tags}); err != nil {
-		s.end(err)
+		s.turnAway(user, err)
 		return
 	}
 
@@ -52,7 +65,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	silentSince := time.Now().Add(-s.srv.cfg.Heartbeat - responseTime)
 	evicted, ok := s.srv.users.enter(claims.User, s, silentSince)
 	if !ok {
-		s.end(protocol.Errorf(protocol.CloseUserConnections, "this user has too many connections on this edge; close one first"))
+		s.turnAway(user, protocol.Errorf(protocol.CloseUserConnections, "this user has too many connections on this edge; close one first"))
 		return
 	}
 	if evicted != nil {
@@ -72,7 +85,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	s.phase = connected
 	s.claims = claims
 	s.id = sessionID
-	s.srv.Meter.For(claims.User).Connected()
+	s.srv.Meter.Connected(user, address)
 	s.mu.Unlock()
 
 	s.srv.met.connects.Inc()
@@ -127,39 +140,41 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	s.endIfRevoked(claims)
 }
 
-// authenticate verifies a token. An error has a close code. previousUser is the user that the
+// turnAway ends a connection whose connect is refused.
+func (s *Session) turnAway(person activity.Person, refusal *protocol.Error) {
+	s.srv.Meter.ConnectRefused(person, refusal)
+	s.end(refusal)
+}
+
+// verify verifies a token. previousUser is the user that the
 // client claims to have been; it only matters for guests.
-func (s *Session) authenticate(token, previousUser string) (*auth.Claims, *protocol.Error) {
+func (s *Session) verify(token, previousUser string) (*auth.Claims, error) {
 	ctx, cancel := context.WithTimeout(s.srv.ctx, s.srv.cfg.AuthTimeout)
 	defer cancel()
 
-	verify := s.srv.Verifier.Verify
 	if verifier, ok := s.srv.Verifier.(GuestVerifier); ok {
-		verify = func(ctx context.Context, token string) (*auth.Claims, error) {
-			return verifier.VerifyOrAdmitGuest(ctx, token, previousUser)
-		}
+		return verifier.VerifyOrAdmitGuest(ctx, token, previousUser)
 	}
+	return s.srv.Verifier.Verify(ctx, token)
+}
 
-	claims, err := verify(ctx, token)
-	if err == nil {
-		if revoked := s.srv.Revoked.Check(claims); revoked != nil {
-			return nil, revoked
-		}
-		return claims, nil
+// closeErrorOf returns a verifier's error with a close code.
+func closeErrorOf(err error) *protocol.Error {
+	if refusal, hasCode := errors.AsType[*protocol.Error](err); hasCode {
+		return refusal
 	}
-
-	e, ok := errors.AsType[*protocol.Error](err)
-	if !ok {
-		e = protocol.Errorf(protocol.CloseUnauthenticated, "the token could not be verified")
-	}
-	return nil, e
+	return protocol.Errorf(protocol.CloseUnauthenticated, "the token could not be verified")
 }
 
 // refresh replaces the token of a connection; the user must stay the same.
 func (s *Session) refresh(id uint64, c *wire.Refresh) {
-	claims, err := s.authenticate(c.GetToken(), s.Claims().User)
+	claims, err := s.verify(c.GetToken(), s.Claims().User)
 	if err != nil {
-		s.refuse(id, auth.Reply(err))
+		s.refuse(id, auth.Reply(closeErrorOf(err)))
+		return
+	}
+	if revoked := s.srv.Revoked.Check(claims); revoked != nil {
+		s.refuse(id, auth.Reply(revoked))
 		return
 	}
 

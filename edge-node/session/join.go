@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
@@ -247,7 +248,7 @@ func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) 
 
 	s.pushLarge(out)
 	s.rooms[i].joined = true
-	s.srv.Meter.For(s.claims.User).Joined()
+	s.srv.Meter.Joined(activity.PersonOf(s.claims))
 	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter heartbeat interval
 	s.awaitingActivation = append(s.awaitingActivation, m)
 	s.flush()
@@ -273,7 +274,7 @@ func (s *Session) JoinFailed(m *hub.Member, err *protocol.Error) {
 // refuseJoin refuses a valid join, and counts that a user did not get in.
 func (s *Session) refuseJoin(id uint64, err *protocol.Error) {
 	if err != errBackedUp { // the client's own connection is too slow
-		s.srv.Meter.For(s.Claims().User).EntryFailed(err.Code)
+		s.srv.Meter.JoinRefused(activity.PersonOf(s.Claims()), err)
 	}
 	s.refuse(id, err)
 }

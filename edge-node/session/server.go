@@ -166,7 +166,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	}
 	if err != nil {
 		s.met.closed.WithLabelValues(err.Code.Name()).Inc()
-		s.Meter.EntryFailed(err.Code)
+		s.Meter.ConnectRefused(activity.PersonAt(info.Remote), err)
 		conn.CloseWith(s.CloseFrame(info.Format, udp, err), err.Code)
 		return nil
 	}

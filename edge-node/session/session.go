@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
@@ -37,6 +38,8 @@ type Session struct {
 	address string // key by which the connection is counted; empty: not counted
 	format  transport.Format
 	udp     bool
+
+	entryCounted bool // the client has sent connect; owned by OnFrame and OnClose
 
 	// Owned by OnFrame and OnClose.
 	budget    int32 // frames that may still arrive at once; negative: frames over the limit
@@ -234,9 +237,9 @@ func (s *Session) OnClose(err error) {
 
 	if claims != nil {
 		s.srv.users.leave(claims.User, s)
-		s.srv.Meter.For(claims.User).Disconnected(closed)
-	} else if hasCode {
-		s.srv.Meter.EntryFailed(closed.Code)
+		s.srv.Meter.Disconnected(activity.PersonOf(claims), closed)
+	} else if hasCode && !s.entryCounted && s.format != transport.Stream { // on a raw port, it may be any scanner
+		s.srv.Meter.ConnectRefused(activity.PersonAt(s.conn.Info().Remote), closed)
 	}
 	if s.address != "" {
 		s.srv.addresses.Release(s.address)

@@ -14,6 +14,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 )
 
+// lastUsersFile was written by 0.5.0. Nothing reads it, but that release would after a rollback.
+const lastUsersFile = "last-users"
+
 // ownNames are the server's entries in the data directory, which may have others too.
 var ownNames = []string{
 	machineFile, machineKey, stack.PublicPath(machineKey), addressbook.FileName,

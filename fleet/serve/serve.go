@@ -265,7 +265,7 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 	cfg := s.parts.edge(acmeFile)
 	opts := edgenode.Options{
 		Log: s.log.With("part", "edge"), Registry: partRegistry(s.status, "edge"), Problems: s.problems, OwnsProcess: true,
-		UsersBefore: s.m.usersBefore(), BackEnds: s.m.backEnds(), Dial: s.addresses.Dial(dialer.TCP),
+		BackEnds: s.m.backEnds(), Dial: s.addresses.Dial(dialer.TCP),
 	}
 	opts.Routes = s.publicRoutes()
 	if node := s.core.Load(); node != nil {
@@ -361,9 +361,6 @@ func (s *server) serve(ctx context.Context, reload <-chan os.Signal, firstStart 
 		case <-ctx.Done():
 			s.status.SetReady("machine", ops.ErrDraining)
 			if len(s.state().GetEdges()) == 1 { // clients have nowhere to move, so a drain would only prolong the outage
-				if err := s.m.saveUsers(s.edge.Users()); err != nil {
-					s.log.Warn("cannot save the number of users, so status may miss a lockout after the restart", "error", err)
-				}
 				return nil
 			}
 			return s.edge.Leave(context.WithoutCancel(ctx), ops.Hurry(ctx))

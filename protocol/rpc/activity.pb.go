@@ -535,7 +535,7 @@ type Experience struct {
 	Entered                uint32                 `protobuf:"varint,2,opt,name=entered,proto3" json:"entered,omitempty"`                                  // connects that succeeded
 	Refused                uint32                 `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`                                  // attempts to get in that were refused as the client's fault
 	Shed                   uint32                 `protobuf:"varint,4,opt,name=shed,proto3" json:"shed,omitempty"`                                        // attempts to get in that the service could not handle
-	Refusal                string                 `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`                                   // the reason of a lockout, or else the most frequent one
+	Refusal                string                 `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`                                   // the most frequent reason among those
 	Accepted               uint32                 `protobuf:"varint,6,opt,name=accepted,proto3" json:"accepted,omitempty"`                                // messages; of each sender at most one in two seconds
 	Failed                 uint32                 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`                                    // the same, for messages that failed in the service
 	AckP90Ms               uint32                 `protobuf:"varint,8,opt,name=ack_p90_ms,json=ackP90Ms,proto3" json:"ack_p90_ms,omitempty"`              // from a publish to its acknowledgement; 0: there was none
@@ -817,7 +817,7 @@ func (x *LatencyBucket) GetCount() uint64 {
 
 type ActivityKept struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	UsersLost     uint32                 `protobuf:"varint,1,opt,name=users_lost,json=usersLost,proto3" json:"users_lost,omitempty"` // Report: the edge's share of the clients that its region has lost in the last minutes
+	UsersLost     uint32                 `protobuf:"varint,1,opt,name=users_lost,json=usersLost,proto3" json:"users_lost,omitempty"` // only 0.5.0 sets and reads it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -57,6 +57,10 @@ type Options struct {
 	// Rejected is called after Refused, if set, with the HTTP request that was refused. The reason
 	// is "origin", "subprotocol" or "handshake".
 	Rejected func(reason string, r *http.Request)
+	// TLSAbandoned is called, if set, for a client that has asked for a host name and has not finished its TLS
+	// handshake, as a browser does that rejects the certificate. Scanners ask for no name, and the checks of load
+	// balancers send nothing. An HTTP server needs ReportAbandonedTLS.
+	TLSAbandoned func(client net.Addr)
 	// Listen opens the port of ListenTCP, if set. Its connections should be Proxied.
 	Listen func(ctx context.Context, address string) (net.Listener, error)
 	// Client returns the client of a request that may have passed a proxy. Default: the peer.

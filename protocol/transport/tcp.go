@@ -85,6 +85,7 @@ func (l *Listener) handshake(c *conn) error {
 	_ = c.nc.SetDeadline(deadline)
 	if err := c.nc.(*tls.Conn).HandshakeContext(context.Background()); err != nil {
 		c.opts.Refused("tls")
+		c.opts.noteAbandonedTLS(c.nc)
 		return err
 	}
 	_ = c.nc.SetWriteDeadline(time.Time{})

@@ -56,11 +56,11 @@ groups:
           description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom {{ $labels.symptom }}.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/users-cannot-get-in.md
       - alert: BarragePublishesRefused
-        expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom="failing"}[2m]) > 0.5)
+        expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom=~"unheard|failing"}[2m]) > 0.5)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Messages are refused through no fault of their senders
+          summary: Users' messages are refused, or fail
           description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom {{ $labels.symptom }}.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/publishes-refused.md
       - alert: BarrageAcknowledgementsSlow

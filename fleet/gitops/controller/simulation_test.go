@@ -254,21 +254,18 @@ func (s *simulation) reconcile(c *simulatedCluster) {
 func (s *simulation) replaceEdges(c *simulatedCluster) {
 	const users = 100
 	c.users.Users = users
-	c.users.Refusals = 0
+	c.users.LockedOut = c.runs.lockout
 	c.users.Accepted = 20
 	c.users.Failed = 0
 
 	switch {
 	case c.runs.lockout:
-		c.users.Refusals = 10
+		c.users.Users = 0
 		c.users.Accepted = 0
-		c.users.Replace(users)
 	case s.faults[c.runs.image] == "gate@"+c.name:
 		c.users.Failed = 10
-		fallthrough
-	default:
-		c.users.Replace(0)
 	}
+	c.users.Replace()
 }
 
 func (s *simulation) cluster(name string) *simulatedCluster {

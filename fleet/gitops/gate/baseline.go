@@ -15,8 +15,6 @@ const (
 	minBaseline = 5 * time.Second
 	// olderAfter is how long a symptom must have lasted before a wave to be an older problem, and not an election.
 	olderAfter = 2 * experience.Window
-	// minArrivals is the smallest number of arrivals or messages from which a rate is calculated.
-	minArrivals = 5
 )
 
 // A baseline is a cluster's service before its wave. It is stored in Git, where later releases must be able to read it.
@@ -24,20 +22,14 @@ type baseline struct {
 	Users    float64              `json:"users,omitempty"`
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
 
-	// Per second.
-	Publishes float64 `json:"publishes,omitempty"` // the most that is known to be usual
-	Chat      float64 `json:"chat,omitempty"`      // the users' accepted messages just before the wave
-	Sampled   float64 `json:"sampled,omitempty"`   // those of them that the measure of service has counted
-	Arrivals  float64 `json:"arrivals,omitempty"`
-	Refusals  tally   `json:"refusals,omitempty"` // of totals.refused
-	Denials   tally   `json:"denials,omitempty"`  // of totals.denied
+	Publishes float64 `json:"publishes,omitempty"` // per second: the most that is known to be usual
 
 	Percent map[string]float64 `json:"percent,omitempty"` // by the name of a bound
 }
 
 // parseBaselines reads a Verdict.Before, such as
 //
-//	{"eu-1":{"users":1200,"publishes":85.2,"arrivals":3.1,"refusals":{"token":0.02}},"us-1":{}}
+//	{"eu-1":{"users":1200,"publishes":85.2,"percent":{"errors":0.02}},"us-1":{}}
 //
 // The result is empty if there is none, as in the rollouts of older releases. The verdicts then say so.
 func parseBaselines(text string) (byCluster map[string]*baseline) {
@@ -72,30 +64,12 @@ func (h *history) isOlder(symptom experience.Symptom) bool {
 // baseline describes a cluster as it is now. Where the recent counts are too few, it takes those of the edges' lifetimes.
 func (r *round) baseline(h *history) *baseline {
 	recent := h.since(later(r.now.Add(-baselineLength), r.calmSince))
-	recentRates := recent.rates()
-	lifetimeRates := h.lifetimeRates()
+	canarySent := r.canary(h.Region, recent.from).Sent
 
 	b := &baseline{
 		Users:     h.users,
-		Publishes: rounded(max(recentRates.all.accepted, lifetimeRates.all.accepted)),
-		Arrivals:  rounded(recentRates.arrivals),
-		Refusals:  usualRates(recentRates.refused, lifetimeRates.refused),
-		Denials:   usualRates(recentRates.denied, lifetimeRates.denied),
+		Publishes: rounded(max(recent.rates().all.accepted, h.lifetimeRates().all.accepted)),
 		Percent:   map[string]float64{},
-	}
-	if recent.arrivals < minArrivals {
-		b.Arrivals = rounded(lifetimeRates.arrivals)
-	}
-
-	canarySent := r.canary(h.Region, recent.from).Sent
-	b.Chat = rounded(lifetimeRates.users.accepted)
-	if chat := recent.chat(canarySent); chat >= minArrivals && recent.length > 0 {
-		b.Chat = rounded(chat / recent.length.Seconds())
-	}
-
-	b.Sampled = rounded(recentRates.sampled())
-	if recent.sampled() < minArrivals {
-		b.Sampled = rounded(lifetimeRates.sampled())
 	}
 
 	for _, symptom := range experience.Symptoms() {
@@ -114,17 +88,6 @@ func (r *round) baseline(h *history) *baseline {
 		}
 	}
 	return b
-}
-
-// usualRates returns the higher of two rates for each reason.
-func usualRates(recent, lifetime tally) tally {
-	rates := tally{}
-	for reason := range recent.plus(lifetime, 1) {
-		if rate := rounded(max(recent[reason], lifetime[reason])); rate > 0 {
-			rates[reason] = rate
-		}
-	}
-	return rates
 }
 
 func rounded(value float64) float64 { return math.Round(value*1000) / 1000 }

@@ -100,46 +100,14 @@ type harm struct {
 	lasting bool // if it is not counted: it has outlasted the gate's patience
 }
 
-// chat returns the number of users' accepted messages. The canary's may have reached another cluster of the
-// region, so the edges' own sample is the lower limit.
-func (p period) chat(canarySent int) float64 {
-	return max(p.all.accepted-float64(canarySent), p.sampled())
+// refusalTexts describe the symptoms in which users are refused as if it were their own fault. The canary has its own issuer
+// and room, so it does not suffer from those.
+var refusalTexts = map[experience.Symptom]string{
+	experience.LockedOut: "users are locked out",
+	experience.Unheard:   "users' messages are refused",
 }
 
-// findSilencing describes how users get in, but cannot write; empty: they can. As in a lockout, each refusal looks
-// like the client's fault. So half of the messages must be missing, and new refusals must have taken their place.
-func findSilencing(h *history, p period, before *baseline, canarySent int) string {
-	scale := p.length.Seconds()
-	if h.users < before.Users {
-		scale *= h.users / before.Users
-	}
-
-	// Back ends may send most of the messages, but they hardly count in the sample. Old edges have no sample.
-	text := describeSilencing(p, before, before.Chat*scale, p.chat(canarySent))
-	if text == "" && p.mixed == 0 {
-		text = describeSilencing(p, before, before.Sampled*scale, p.sampled())
-	}
-	return text
-}
-
-// describeSilencing applies the rule of findSilencing to one count of messages.
-func describeSilencing(p period, before *baseline, expected, accepted float64) string {
-	if expected < minArrivals || 2*accepted > expected {
-		return ""
-	}
-
-	// People stop writing when they are refused. So it is enough if they are now refused more often than not.
-	missing := expected - accepted
-	toExplain := min(missing, max(2*accepted, minMissingShare*missing))
-
-	for _, reason := range p.denied.reasons() {
-		refused := whole(p.denied[reason])
-		if experience.RefusalsExplain(whole(toExplain), refused, whole(before.Denials[reason]*p.length.Seconds())) {
-			return fmt.Sprintf("users' messages are refused: %.0f were accepted, %.0f were expected, and %d were refused (reason: %s)", accepted, expected, refused, reason)
-		}
-	}
-	return ""
-}
+func isRefusal(symptom experience.Symptom) bool { return refusalTexts[symptom] != "" }
 
 // findHarms compares a cluster with its baseline. older are the problems that it already had.
 func (r *round) findHarms(h *history, p period, before *baseline) (harms []harm, older []string) {
@@ -148,13 +116,10 @@ func (r *round) findHarms(h *history, p period, before *baseline) (harms []harm,
 		experience.Slow:      h.Rules.Latency > experience.MaxAck,
 		experience.Failing:   h.Rules.Errors > 100*experience.MaxFailedShare,
 		experience.LockedOut: h.Rules.AllowLockout,
+		experience.Unheard:   h.Rules.AllowLockout,
 	}
 
 	canarySent := r.canary(h.Region, p.from).Sent
-	if text := findSilencing(h, p, before, canarySent); text != "" && !h.Rules.AllowLockout {
-		harms = append(harms, harm{text: text, counted: true})
-	}
-
 	for _, m := range measure(h, p, canarySent) {
 		switch {
 		case m.name == boundLatency && r.disturbed:
@@ -169,6 +134,9 @@ func (r *round) findHarms(h *history, p period, before *baseline) (harms []harm,
 	for _, symptom := range experience.Symptoms() {
 		state := h.symptoms[symptom]
 		text := "edges report the symptom " + string(symptom)
+		if isRefusal(symptom) {
+			text = refusalTexts[symptom] + ": " + text
+		}
 		switch {
 		case !state.present || ignored[symptom]:
 		case slices.Contains(before.Symptoms, symptom):

@@ -13,9 +13,9 @@ const (
 	historyLength = 10 * time.Minute
 
 	// An edge reports a leader election as a symptom for one Window, or for two if it is unlucky. So a symptom counts
-	// only when it has lasted longer. The edge has already waited for evidence before it reports a lockout.
+	// only when it has lasted longer. The edge has already waited for evidence before it reports that users are refused.
 	symptomPatience = 3 * experience.Window
-	lockoutPatience = experience.Window
+	refusalPatience = experience.Window
 
 	// minAffected is the share of a cluster's edges that must have a symptom. All of them run the change, so a
 	// symptom on a few of many has another cause, such as their machine.
@@ -69,8 +69,8 @@ func (p *persistence) update(present bool, elapsed, patience time.Duration) {
 }
 
 func patienceWith(symptom experience.Symptom) time.Duration {
-	if symptom == experience.LockedOut {
-		return lockoutPatience
+	if isRefusal(symptom) {
+		return refusalPatience
 	}
 	return symptomPatience
 }

@@ -22,18 +22,23 @@ type scenario struct {
 	change func(w *world) // nil: the edges are replaced, and all users come back
 	within time.Duration
 	want   []string
+
+	needsVerdict bool // only edges that measure the service themselves can show this
 }
 
 func (s scenario) run(t *testing.T) {
 	t.Helper()
 	forReleases(t, func(w *world, oldAfter bool) {
+		if s.needsVerdict && oldAfter {
+			return
+		}
 		if s.before != nil {
 			s.before(w)
 		}
 		w.move(func() {
 			w.eu.Old = oldAfter
 			if s.change == nil {
-				w.eu.Replace(0)
+				w.eu.Replace()
 			} else {
 				s.change(w)
 			}
@@ -42,24 +47,24 @@ func (s scenario) run(t *testing.T) {
 	})
 }
 
-// lockOut refuses every user once. The region then looks idle.
+// lockOut refuses every user. The region then looks idle.
 func lockOut(w *world) {
-	w.eu.Replace(w.eu.Users)
-	w.eu.Arrivals = 0
+	w.eu.Users = 0
 	w.eu.Accepted = 0
+	w.eu.LockedOut = true
+	w.eu.Replace()
 }
 
 func endShow(edges *gatetest.Edges) {
 	edges.Users = 10
-	edges.Arrivals = 0
 	edges.Accepted = 1
 }
 
 func TestLockoutFails(t *testing.T) {
-	lockedOut := []string{"failed: users are locked out", "(reason: token)"}
+	lockedOut := []string{"failed: users are locked out", "symptom locked_out"}
 
 	for name, s := range map[string]scenario{
-		"users give up": {change: lockOut, within: promptly, want: []string{"failed: users are locked out: 0 are served, 1000 were before, and 1000 attempts"}},
+		"users give up": {change: lockOut, within: promptly, want: lockedOut},
 		"users move to other regions": {within: promptly, want: lockedOut, change: func(w *world) {
 			lockOut(w)
 			w.us.Users += 500
@@ -73,24 +78,12 @@ func TestLockoutFails(t *testing.T) {
 			w.phases["ap"] = gate.Changed
 		}},
 		"ten users": {before: func(w *world) { *w.eu = gatetest.Edges{Users: 10, Old: w.eu.Old} }, change: lockOut, within: promptly, want: lockedOut},
-		"a fifth of the users, and no soak": {
-			before: func(w *world) { w.soak = 0 }, change: func(w *world) { w.eu.Replace(200) }, within: 3 * time.Minute, want: lockedOut,
-		},
-		"the old edges drain slowly, and no soak": {before: func(w *world) { w.soak = 0 }, within: 2 * time.Minute, want: lockedOut, change: func(w *world) {
-			w.eu.Users = 0
-			lockOut(w)
-			w.eu.Refusals = 10
+		"connected users stay, and no soak": {before: func(w *world) { w.soak = 0 }, within: promptly, want: lockedOut, change: func(w *world) {
+			w.eu.Replace()
+			w.at(10*time.Second, func() { w.eu.LockedOut = true })
 		}},
-		"connected users stay, and no soak": {before: func(w *world) { w.soak = 0 }, within: 3 * time.Minute, want: lockedOut, change: func(w *world) {
-			w.eu.Replace(0)
-			w.eu.Refusals = w.eu.Arrivals
-			w.eu.Arrivals = 0
-		}},
-		"it begins during the soak": {within: 8 * time.Minute, want: []string{"failed: ", "locked"}, change: func(w *world) {
-			w.at(5*time.Minute, func() {
-				w.eu.Refusals = w.eu.Arrivals
-				w.eu.Arrivals = 0
-			})
+		"it begins during the soak": {within: 6 * time.Minute, want: lockedOut, change: func(w *world) {
+			w.at(5*time.Minute, func() { w.eu.LockedOut = true })
 		}},
 		"the controller restarts": {within: 2 * promptly, want: lockedOut, change: func(w *world) {
 			lockOut(w)
@@ -100,63 +93,30 @@ func TestLockoutFails(t *testing.T) {
 			lockOut(w)
 			w.eu.Accepted = 1000 // from back ends
 		}},
-		"their frames are not understood": {within: promptly, want: []string{"failed: users are locked out", "(reason: malformed)"}, change: func(w *world) {
-			*w.eu = gatetest.Edges{Old: w.eu.Old, Canary: canaryRate, Garbled: 200}
-			w.eu.Replace(0)
-			w.at(every, func() { w.eu.Garbled = 0 })
-		}},
 		"it is intended": {before: func(w *world) { w.rules.AllowLockout = true }, change: lockOut, within: oneSoak, want: []string{"passed: 0 users, 1000 before", "lockouts are allowed"}},
 	} {
+		s.needsVerdict = true
 		t.Run(name, s.run)
 	}
 }
 
 func TestRefusedMessagesFail(t *testing.T) {
-	refused := []string{"failed: users' messages are refused", "(reason: blocked)"}
-	passed := []string{"passed: "}
-	chat := func(accepted, blocked int) func(w *world) {
-		return func(w *world) {
-			w.eu.Replace(0)
-			w.eu.Accepted = accepted
-			w.eu.Blocked = blocked
-		}
+	refused := []string{"failed: users' messages are refused", "symptom unheard"}
+	silence := func(w *world) {
+		w.eu.Accepted = 0
+		w.eu.Unheard = true
+		w.eu.Replace()
 	}
 
 	for name, s := range map[string]scenario{
-		"all":             {change: chat(0, 100), within: promptly, want: refused},
-		"most":            {change: chat(30, 70), within: promptly, want: refused},
-		"senders give up": {change: chat(0, 10), within: promptly, want: refused},
-		"no soak":         {before: func(w *world) { w.soak = 0 }, change: chat(0, 100), within: promptly, want: refused},
-		"no bounds":       {before: func(w *world) { w.rules = gate.Rules{} }, change: chat(0, 100), within: promptly, want: refused},
-		"a quiet site":    {before: func(w *world) { w.eu.Accepted = 1 }, change: chat(0, 1), within: promptly, want: refused},
-		"senders are disconnected": {within: promptly, want: []string{"failed: users' messages are refused", "(reason: malformed)"}, change: func(w *world) {
-			chat(0, 0)(w)
-			w.eu.Garbled = 10
-		}},
-
-		"but not if it is intended":   {before: func(w *world) { w.rules.AllowLockout = true }, change: chat(0, 100), within: oneSoak, want: passed},
-		"nor if a spammer begins":     {change: chat(100, 500), within: oneSoak, want: passed},
-		"nor if chat calms down":      {change: chat(10, 1), within: oneSoak, want: passed},
-		"nor if only a spammer stays": {before: func(w *world) { w.eu.Blocked = 50 }, change: chat(0, 50), within: oneSoak, want: passed},
-		"nor if a show ends, and a spammer begins": {within: 13 * time.Minute, want: passed, change: func(w *world) {
-			endShow(w.eu)
-			chat(1, 100)(w)
-		}},
+		"all":                       {within: promptly, want: refused},
+		"no soak":                   {before: func(w *world) { w.soak = 0 }, within: promptly, want: refused},
+		"no bounds":                 {before: func(w *world) { w.rules = gate.Rules{} }, within: promptly, want: refused},
+		"but not if it is intended": {before: func(w *world) { w.rules.AllowLockout = true }, within: oneSoak, want: []string{"passed: "}},
 	} {
+		s.change = silence
+		s.needsVerdict = true
 		t.Run(name, s.run)
-	}
-}
-
-func TestBackEndsDoNotHideRefusedUsers(t *testing.T) {
-	for blocked, want := range map[int]string{100: "failed: users' messages are refused", 0: "passed: "} {
-		w := newWorld(t)
-		w.eu.BackEnd = 1000
-		w.move(func() {
-			w.eu.Replace(0)
-			w.eu.Accepted = 0
-			w.eu.Blocked = blocked
-		})
-		w.want(oneSoak, want)
 	}
 }
 
@@ -167,7 +127,7 @@ func TestCanaryShowsRefusalsInQuietRegion(t *testing.T) {
 		w.soak = 10 * time.Second
 		*w.eu = gatetest.Edges{Users: 2, Accepted: 1}
 		w.move(func() {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			w.retryShare = share
 		})
 		w.want(2*time.Minute, want)
@@ -197,7 +157,7 @@ func TestDrainedRegionPasses(t *testing.T) {
 
 func TestBlockingEnds(t *testing.T) {
 	grow := func(w *world) {
-		w.eu.Replace(0)
+		w.eu.Replace()
 		w.eu.Users = 1300
 	}
 	ended := []string{"failed: ", "the cause is still unclear"}
@@ -207,11 +167,11 @@ func TestBlockingEnds(t *testing.T) {
 			grow(w)
 			w.eu.Failed = 10
 		}},
-		"but not while no region lets anybody in": {within: never, want: []string{"waits: ", "unchanged regions suffer too"}, change: func(w *world) {
-			w.eu.Replace(0)
+		"but not while no region lets anybody in": {within: never, want: []string{"waits: ", "unchanged regions suffer too"}, needsVerdict: true, change: func(w *world) {
+			w.eu.Replace()
 			for _, edges := range w.regions() {
-				edges.Refusals = edges.Arrivals
-				edges.Arrivals = 0
+				edges.Old = false
+				edges.LockedOut = true
 			}
 		}},
 		"the harm comes and goes": {within: never - every, want: ended, change: func(w *world) {
@@ -240,41 +200,20 @@ func TestGoodChangePasses(t *testing.T) {
 		"only viewers": {before: func(w *world) { w.eu.Accepted = 0 }, within: oneSoak, want: passed},
 		"a show ends": {within: 13 * time.Minute, want: []string{"passed: 10 users, 1000 before"}, change: func(w *world) {
 			endShow(w.eu)
-			w.eu.Replace(0)
-		}},
-		"a show ends, and a bot goes on": {before: func(w *world) { w.eu.Refusals = 20 }, within: 13 * time.Minute, want: passed, change: func(w *world) {
-			endShow(w.eu)
-			w.eu.Replace(0)
-		}},
-		"a show ends everywhere, and a bot begins": {within: 13 * time.Minute, want: passed, change: func(w *world) {
-			for _, edges := range w.regions() {
-				endShow(edges)
-			}
-			w.eu.Replace(0)
-			w.eu.Refusals = 20
-		}},
-		"a show ends, and a scanner passes by": {within: 13 * time.Minute, want: passed, change: func(w *world) {
-			w.eu.Replace(0)
-			w.at(3*time.Minute, func() { endShow(w.eu) })
-			w.at(5*time.Minute, func() { w.eu.Refusals = 500 })
-			w.at(5*time.Minute+every, func() { w.eu.Refusals = 0 })
-		}},
-		"a bot begins": {within: 13 * time.Minute, want: passed, change: func(w *world) {
-			w.eu.Replace(0)
-			w.eu.Refusals = 50
+			w.eu.Replace()
 		}},
 		"a peak is served": {within: oneSoak, want: passed, change: func(w *world) {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			w.eu.Users *= 5
 			w.eu.Accepted *= 10
 		}},
 		"a leader is elected": {within: oneSoak, want: passed, change: func(w *world) {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			w.at(30*time.Second, func() { w.eu.Slow = 100 })
 			w.at(35*time.Second, func() { w.eu.Slow = 0 })
 		}},
 		"a core node stops": {within: oneSoak, want: passed, change: func(w *world) {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			w.at(8*time.Minute, func() { w.eu.Disconnected = true })
 			w.at(8*time.Minute+every, func() { w.eu.Disconnected = false })
 		}},
@@ -287,15 +226,15 @@ func TestGoodChangePasses(t *testing.T) {
 			w.eu.Failed = 5
 		}},
 		"an older problem, and the controller restarts": {before: func(w *world) { w.eu.Failed = 5 }, within: 17 * time.Minute, want: passed, change: func(w *world) {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			w.at(5*time.Minute, func() { w.judge = &gate.Judge{} })
 		}},
 		"a generous bound": {before: func(w *world) { w.rules.Latency = 3 * time.Second }, within: oneSoak, want: passed, change: func(w *world) {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			w.eu.Slow = 50
 		}},
 		"the rollout has recorded no baseline": {within: oneSoak, want: []string{"passed: 1000 users, and no reading from before the wave"}, change: func(w *world) {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			w.before = ""
 		}},
 	} {
@@ -306,7 +245,7 @@ func TestGoodChangePasses(t *testing.T) {
 func TestWorseServiceFails(t *testing.T) {
 	replaceAnd := func(harm func(w *world)) func(w *world) {
 		return func(w *world) {
-			w.eu.Replace(0)
+			w.eu.Replace()
 			harm(w)
 		}
 	}
@@ -368,7 +307,7 @@ func TestSoakStartsAgainAfterAnotherCause(t *testing.T) {
 				const begins = 2 * time.Minute
 				w.move(func() {
 					w.eu.Old = oldAfter
-					w.eu.Replace(0)
+					w.eu.Replace()
 				})
 				w.at(begins, func() { tc.set(w, 1) })
 				w.at(begins+tc.lasts, func() { tc.set(w, 0) })
@@ -386,7 +325,7 @@ func TestSoakStartsAgainAfterAnotherCause(t *testing.T) {
 func TestWaitNamesOtherCause(t *testing.T) {
 	w := newWorld(t)
 	w.move(func() {
-		w.eu.Replace(0)
+		w.eu.Replace()
 		w.eu.Users *= 3
 		w.eu.Slow = 3
 	})
@@ -446,7 +385,7 @@ func TestWaveWaitsOutFailedReading(t *testing.T) {
 
 func TestUpdateElsewhereMayDelayMessages(t *testing.T) {
 	w := newWorld(t)
-	w.move(func() { w.eu.Replace(0) })
+	w.move(func() { w.eu.Replace() })
 
 	w.at(time.Minute, func() {
 		w.phases["us"] = gate.Updating

@@ -1,9 +1,7 @@
 package gate
 
 import (
-	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/experience"
@@ -21,10 +19,6 @@ type Sample struct {
 	Dropped     float64 // connections that the edge has closed although their clients wanted to keep them
 	Counts      experience.Counts
 	Publishes   Messages
-
-	// What the edge has refused as the client's fault, by the name of the code.
-	Denied    map[string]float64 // commands
-	Dismissed map[string]float64 // connections whose clients give up; without those in Counts.Refused
 
 	Service *Service // nil: the edge is too old to measure it
 }
@@ -86,31 +80,9 @@ func (o *outcomes) add(other outcomes, factor float64) {
 	o.slow += factor * other.slow
 }
 
-// A tally counts refusals by their reason. It is never changed, so copies of totals may share it.
-type tally map[string]float64
-
-// plus returns the sum with a multiple of another tally.
-func (t tally) plus(other tally, factor float64) tally {
-	sum := tally{}
-	maps.Copy(sum, t)
-	for reason, count := range other {
-		if count != 0 {
-			sum[reason] += factor * count
-		}
-	}
-	return sum
-}
-
-func (t tally) reasons() []string { return slices.Sorted(maps.Keys(t)) }
-
 // totals are the counters of one edge or many, in a form that can be added and subtracted.
 type totals struct {
-	arrivals float64
-	joins    float64
-	expired  float64
-	dropped  float64
-	refused  tally // attempts to get in, by experience.Reason or as in Sample.Dismissed
-	denied   tally // commands, including those that have ended their connections
+	dropped float64
 
 	all   outcomes
 	users outcomes
@@ -118,21 +90,7 @@ type totals struct {
 }
 
 func totalsOf(s Sample, rules Rules) totals {
-	t := totals{
-		arrivals: float64(s.Counts.Connects),
-		joins:    float64(s.Counts.Joins),
-		expired:  float64(s.Counts.Expired),
-		dropped:  s.Dropped,
-		all:      outcomesOf(s.Publishes, rules),
-	}
-
-	byReason := tally{}
-	for reason := range experience.NumReasons {
-		byReason[reason.String()] = float64(s.Counts.Refused[reason])
-	}
-	t.refused = byReason.plus(s.Dismissed, 1)
-	t.denied = tally(s.Denied).plus(s.Dismissed, 1)
-
+	t := totals{dropped: s.Dropped, all: outcomesOf(s.Publishes, rules)}
 	if s.Service != nil {
 		t.users = outcomesOf(s.Service.Messages, rules)
 	} else {
@@ -142,19 +100,9 @@ func totalsOf(s Sample, rules Rules) totals {
 	return t
 }
 
-// sampled returns the accepted messages that the measure of service has counted. It takes one from each sender at a
-// time, so a busy back end weighs no more than a person.
-func (t *totals) sampled() float64 { return t.users.accepted - t.mixed }
-
 // add adds a multiple of other totals.
 func (t *totals) add(other totals, factor float64) {
-	t.arrivals += factor * other.arrivals
-	t.joins += factor * other.joins
-	t.expired += factor * other.expired
 	t.dropped += factor * other.dropped
-	t.refused = t.refused.plus(other.refused, factor)
-	t.denied = t.denied.plus(other.denied, factor)
-
 	t.all.add(other.all, factor)
 	t.users.add(other.users, factor)
 	t.mixed += factor * other.mixed

@@ -33,9 +33,7 @@ const (
 // A trial is the evaluation of one changed cluster.
 type trial struct {
 	commit    string
-	readyAt   time.Time
 	baselines map[string]*baseline // of the clusters that were unchanged before the commit
-	audience  audience
 
 	from        time.Time // where the period for the bounds begins
 	calmFrom    time.Time // the same for the canary's faults, which get no second look
@@ -53,9 +51,7 @@ type trial struct {
 }
 
 func newTrial(reading Reading, now time.Time) *trial {
-	t := &trial{commit: reading.Commit, readyAt: now, baselines: parseBaselines(reading.Before), from: now, calmFrom: now}
-	t.audience.before = t.baselineOf(reading.Cluster)
-	return t
+	return &trial{commit: reading.Commit, baselines: parseBaselines(reading.Before), from: now, calmFrom: now}
 }
 
 // baselineOf returns an empty baseline if there is none. Every problem then counts as new.
@@ -93,7 +89,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 		canary = r.canary(h.Region, p.from)
 	}
 
-	harms, older, doubt := t.findHarms(r, h, p, canary)
+	harms, older := t.findHarms(r, h, p, canary)
 	figures := t.figures(h, p, canary, older)
 
 	looksLongEnough := t.secondLook && p.length >= experience.Window
@@ -119,7 +115,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 	t.measured = true
 	t.sharedSince = time.Time{}
 	t.excused = ""
-	return Verdict{Known: true, Figures: figures, BlockedBy: doubt}
+	return Verdict{Known: true, Figures: figures}
 }
 
 // wait returns a verdict that keeps the rollout from going on. A soak that has begun continues.
@@ -131,17 +127,10 @@ func (t *trial) wait(why string) Verdict {
 }
 
 // findHarms collects the harms from the edges' metrics and from the canary.
-func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (harms []harm, older []string, doubt string) {
+func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (harms []harm, older []string) {
 	before := t.baselineOf(h.Cluster)
 	if len(h.Edges) > 0 {
 		harms, older = r.findHarms(h, p, before)
-	}
-
-	// An edge that cannot be read looks like a loss of users.
-	if h.Err == nil && !h.Rules.AllowLockout && !slices.Contains(before.Symptoms, experience.LockedOut) {
-		var lockouts []harm
-		lockouts, doubt = t.audience.check(h, r.now.Sub(t.readyAt), t.audienceShare(r))
-		harms = append(lockouts, harms...)
 	}
 
 	delays := canary.Delays
@@ -149,8 +138,8 @@ func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (
 		delays = slices.Concat(delays, []string{refusals})
 	}
 
-	// The canary suffers from an older problem as users do, except from a lockout.
-	hadTrouble := slices.ContainsFunc(before.Symptoms, func(symptom experience.Symptom) bool { return symptom != experience.LockedOut })
+	// The canary suffers from an older problem as users do, unless that is a refusal.
+	hadTrouble := slices.ContainsFunc(before.Symptoms, func(symptom experience.Symptom) bool { return !isRefusal(symptom) })
 	for _, delay := range delays {
 		if hadTrouble {
 			older = append(older, delay)
@@ -158,24 +147,7 @@ func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (
 			harms = append(harms, harm{text: delay, counted: true})
 		}
 	}
-	return harms, older, doubt
-}
-
-// audienceShare returns how much of their audience the unchanged regions have kept. It is at most 1, because their
-// new users may be those that the changed region has refused.
-func (t *trial) audienceShare(r *round) float64 {
-	var before, now float64
-	for _, clusters := range r.controls {
-		for _, h := range clusters {
-			before += t.baselineOf(h.Cluster).Users
-			now += h.users
-		}
-	}
-
-	if now >= before || before < minMissing {
-		return 1
-	}
-	return now / before
+	return harms, older
 }
 
 // notePeak records whether the cluster has much more to do than before. It counts only successes, because a broken
@@ -255,11 +227,6 @@ func (t *trial) isShared(r *round, found harm) bool {
 		for _, h := range clusters {
 			before := t.baselineOf(h.Cluster)
 			harms, _ := r.findHarms(h, h.since(t.from), before)
-
-			// An old edge does not report a lockout.
-			if text, _ := (&audience{before: before}).checkArrivals(h.last(arrivalsLength), 1); text != "" {
-				harms = append(harms, harm{text: text, lockout: true})
-			}
 
 			hasUsers = hasUsers || h.users > 0 || before.Users > 0
 			isHarmed = isHarmed || slices.ContainsFunc(harms, isSameSort)

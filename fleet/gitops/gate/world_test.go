@@ -34,7 +34,7 @@ type world struct {
 	soakFrom time.Duration // since eu became ready
 }
 
-func busy() *gatetest.Edges { return &gatetest.Edges{Users: 1000, Arrivals: 2, Accepted: 100} }
+func busy() *gatetest.Edges { return &gatetest.Edges{Users: 1000, Accepted: 100} }
 
 // forReleases runs a test with the edges of this release and of 0.4.0, before and after the wave.
 func forReleases(t *testing.T, test func(w *world, oldAfter bool)) {

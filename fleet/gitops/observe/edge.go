@@ -21,9 +21,6 @@ import (
 // keep. The drain of a rolling update is not one of them.
 var droppingCodes = []protocol.Code{protocol.CloseSlow, protocol.CloseOverloaded, protocol.CloseInternal, protocol.CloseHeartbeat, protocol.CloseEdgeFull}
 
-// moderationCodes are the refusals that a moderator has asked for, whatever the version and the settings.
-var moderationCodes = []protocol.Code{protocol.Muted, protocol.Banned, protocol.SlowMode}
-
 // metricsPage is an edge's page of metrics.
 type metricsPage map[string]*dto.MetricFamily
 
@@ -60,19 +57,6 @@ func readSample(text []byte, now time.Time) (gate.Sample, error) {
 		sample.Dropped += closed[code.Name()]
 	}
 
-	// Leave out what is counted elsewhere or intended, so that the codes of a newer edge count too.
-	sample.Denied = page.byLabel("barrage_edge_refused_total")
-	sample.Dismissed = map[string]float64{}
-	for _, code := range protocol.Codes() {
-		_, isRefusal := experience.RefusalOf(code)
-		switch {
-		case experience.IsFailure(code), slices.Contains(moderationCodes, code):
-			delete(sample.Denied, code.Name())
-		case !code.Reconnect() && !isRefusal && code != protocol.CloseReplaced && closed[code.Name()] > 0:
-			sample.Dismissed[code.Name()] = closed[code.Name()]
-		}
-	}
-
 	// The edge's clock may be ahead of ours.
 	if started := page.sum("process_start_time_seconds"); started > 0 {
 		sample.Uptime = max(now.Sub(time.UnixMilli(int64(1000*started))), time.Second)
@@ -102,11 +86,10 @@ func (p metricsPage) service() *gate.Service {
 	return service
 }
 
-// counts derives the input of the measure of service from the metrics that every release has.
+// counts derives the input of the measure of service from the metrics that every release has. They do not say who was refused.
 func (p metricsPage) counts() experience.Counts {
 	counts := experience.Counts{
 		Connects: uint64(p.sum("barrage_edge_connects_total")),
-		Joins:    uint64(p.sum("barrage_edge_joins_total") - p.byLabel("barrage_edge_joins_total")["failed"]),
 		Acks:     p.histogram("barrage_edge_publish_seconds"),
 		Ages:     p.histogram("barrage_edge_delivery_age_seconds"),
 	}
@@ -119,12 +102,7 @@ func (p metricsPage) counts() experience.Counts {
 			count = uint64(closed[code.Name()])
 		}
 
-		reason, isRefusal := experience.RefusalOf(code)
 		switch {
-		case code == protocol.CloseTokenExpired:
-			counts.Expired += count
-		case isRefusal:
-			counts.Refused[reason] += count
 		case experience.IsFailure(code):
 			counts.Failed += count
 		case experience.IsShed(code):
@@ -132,11 +110,6 @@ func (p metricsPage) counts() experience.Counts {
 		}
 	}
 
-	for cause, count := range p.byLabel("barrage_edge_handshakes_refused_total") {
-		if reason, isRefusal := experience.RefusalOfHandshake(cause); isRefusal {
-			counts.Refused[reason] += uint64(count)
-		}
-	}
 	return counts
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/barrage-im/barrage/edge-node/activity"
+	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/fleet/gitops/gate"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/protocol"
@@ -30,10 +31,6 @@ barrage_edge_published_total 10
 barrage_edge_connections 3
 # TYPE barrage_edge_connects_total counter
 barrage_edge_connects_total 20
-# TYPE barrage_edge_joins_total counter
-barrage_edge_joins_total{result="head"} 9
-barrage_edge_joins_total{result="tail"} 8
-barrage_edge_joins_total{result="failed"} 4
 # TYPE barrage_edge_refused_total counter
 barrage_edge_refused_total{reason="timeout"} 2
 barrage_edge_refused_total{reason="overloaded"} 1
@@ -48,10 +45,6 @@ barrage_edge_closed_total{reason="overloaded"} 6
 barrage_edge_closed_total{reason="unauthenticated"} 7
 barrage_edge_closed_total{reason="token_expired"} 11
 barrage_edge_closed_total{reason="address_limit"} 12
-# TYPE barrage_edge_handshakes_refused_total counter
-barrage_edge_handshakes_refused_total{reason="origin"} 13
-barrage_edge_handshakes_refused_total{reason="tls"} 14
-barrage_edge_handshakes_refused_total{reason="closed"} 100
 # TYPE barrage_edge_publish_seconds histogram
 barrage_edge_publish_seconds_bucket{le="0.01"} 8
 barrage_edge_publish_seconds_bucket{le="+Inf"} 10
@@ -62,12 +55,9 @@ barrage_edge_publish_seconds_count 10
 func TestEdgeMetricsAreRead(t *testing.T) {
 	want := gate.Sample{
 		Uptime: time.Minute, Connections: 3, Dropped: 7,
-		Denied:    map[string]float64{"forbidden": 5, "rate_limited": 100},
-		Dismissed: map[string]float64{"too_large": 15},
 		Counts: experience.Counts{
-			Connects: 20, Joins: 17, Shed: 6, Expired: 11, Failed: 3,
-			Refused: [...]uint64{experience.Token: 7, experience.Origin: 13, experience.Handshake: 14, experience.Limit: 12, experience.Join: 5},
-			Acks:    experience.Histogram{0: 8, experience.NumBuckets - 1: 2},
+			Connects: 20, Shed: 6, Failed: 3,
+			Acks: experience.Histogram{0: 8, experience.NumBuckets - 1: 2},
 		},
 		Publishes: gate.Messages{Accepted: 10, Failed: 3, Latency: []gate.Bucket{{UpTo: 0.01, Count: 8}, {UpTo: math.Inf(1), Count: 10}}},
 	}
@@ -93,10 +83,11 @@ func TestServiceOfRealEdgeIsRead(t *testing.T) {
 	var meter activity.Meter
 	registry := prometheus.NewRegistry()
 	for _, user := range []string{"ann", "bob", "barrage-canary:canary-eu"} {
-		meter.For(user).Connected()
-		sender := activity.SenderMeter{Meter: meter.For(user)}
+		claims := &auth.Claims{User: user}
+		meter.Connected(activity.PersonOf(claims), nil)
+		sender := meter.NewSender(claims)
 		sender.Accepted(time.Second)
-		sender.Refused(protocol.Timeout)
+		sender.Refused(&protocol.Error{Code: protocol.Timeout})
 	}
 	_, err := activity.NewReporter(activity.ReporterOptions{
 		Meter: &meter, Stalled: func() bool { return true }, Log: slog.New(slog.DiscardHandler), Registry: registry,

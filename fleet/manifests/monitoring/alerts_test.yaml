@@ -89,7 +89,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, region: eu, symptom: failing}
             exp_annotations:
-              summary: Messages are refused through no fault of their senders
+              summary: Users' messages are refused, or fail
               description: 'Region eu: 2 edges report the symptom failing.'
               runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/publishes-refused.md
     promql_expr_test:

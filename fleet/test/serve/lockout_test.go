@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"testing"
 
@@ -14,12 +15,12 @@ func TestStatusNoticesALockoutAfterARestart(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	machine := newHost(t, "a").start()
-	token := machine.userToken()
-	viewer := client.Config{
-		Endpoints: []string{"ws://" + machine.http + "/v1/ws"},
-		Token:     func(context.Context) (string, error) { return token, nil },
-	}
-	for range 6 {
+	for i := range 6 {
+		token := machine.run("token", "sign", "--user", fmt.Sprint("viewer", i), "--room", "*=member")
+		viewer := client.Config{
+			Endpoints: []string{"ws://" + machine.http + "/v1/ws"},
+			Token:     func(context.Context) (string, error) { return token, nil },
+		}
 		connection, err := client.Dial(t.Context(), viewer)
 		if err != nil {
 			t.Fatal(err)
@@ -32,7 +33,7 @@ func TestStatusNoticesALockoutAfterARestart(t *testing.T) {
 	machine.Stop(rig.Timeout)
 	machine.start("--auth-keys", "EdDSA:"+filepath.Join(machine.dir, "keys", "tokens.pub"), "--auth-audience", "typo")
 
-	machine.prints("users are locked out", "status")
+	machine.prints("users are locked out: 6 of the 6 who tried have not succeeded (reason: token audience)", "status")
 	if output, err := machine.try("status", "--check"); err == nil {
 		t.Errorf("status --check succeeded during a lockout:\n%s", output)
 	}

@@ -16,18 +16,6 @@ func RefusalOf(code protocol.Code) (reason Reason, isRefusal bool) {
 	}
 }
 
-// RefusalOfHandshake does the same for a reason of transport.Options.Refused.
-func RefusalOfHandshake(cause string) (reason Reason, isRefusal bool) {
-	switch cause {
-	case "origin":
-		return Origin, true
-	case "tls", "handshake", "subprotocol":
-		return Handshake, true
-	default:
-		return 0, false
-	}
-}
-
 // IsShed reports whether the service could not handle a connect or a join that has ended with a code.
 func IsShed(code protocol.Code) bool {
 	return code == protocol.CloseEdgeFull || code == protocol.CloseOverloaded || code == protocol.CloseInternal || IsFailure(code)

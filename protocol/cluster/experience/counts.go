@@ -22,13 +22,11 @@ func (r Reason) String() string {
 	return [NumReasons]string{"token", "origin", "handshake", "limit", "join"}[r]
 }
 
-// Counts are the outcomes for the users of one edge.
+// Counts are the outcomes of the attempts and messages on one edge. Anybody can cause refusals, so those are only reported.
 type Counts struct {
 	Connects uint64
-	Joins    uint64
 	Refused  [NumReasons]uint64
 	Shed     uint64 // handshakes, connects and joins that the service could not handle
-	Expired  uint64 // connections that were closed because their tokens were not renewed
 
 	Failed uint64    // messages
 	Acks   Histogram // of the accepted messages
@@ -38,9 +36,7 @@ type Counts struct {
 // Since returns what was added after an earlier reading.
 func (c Counts) Since(earlier Counts) Counts {
 	c.Connects -= earlier.Connects
-	c.Joins -= earlier.Joins
 	c.Shed -= earlier.Shed
-	c.Expired -= earlier.Expired
 	c.Failed -= earlier.Failed
 
 	for reason := range c.Refused {
@@ -51,14 +47,6 @@ func (c Counts) Since(earlier Counts) Counts {
 		c.Ages[bucket] -= earlier.Ages[bucket]
 	}
 	return c
-}
-
-// Passed returns the successes of the step at which a reason refuses.
-func (c Counts) Passed(reason Reason) uint64 {
-	if reason == Join {
-		return c.Joins
-	}
-	return c.Connects
 }
 
 // boundsMS are the upper bounds of a Histogram's buckets. The last bucket also takes all longer durations.

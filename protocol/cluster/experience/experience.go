@@ -18,8 +18,9 @@ type Symptom string
 
 // The symptoms. Their values are in metrics and reports.
 const (
-	LockedOut  Symptom = "locked_out"  // fewer users get in, and more are refused
+	LockedOut  Symptom = "locked_out"  // many of the people who try to get in are refused
 	TurnedAway Symptom = "turned_away" // the service cannot handle its arrivals
+	Unheard    Symptom = "unheard"     // many of the people who try to speak are refused
 	Failing    Symptom = "failing"     // messages fail through no fault of their senders
 	Slow       Symptom = "slow"        // senders wait for acknowledgements
 	Late       Symptom = "late"        // chat is old when it arrives
@@ -27,7 +28,9 @@ const (
 )
 
 // Symptoms returns all symptoms.
-func Symptoms() []Symptom { return []Symptom{LockedOut, TurnedAway, Failing, Slow, Late, Stalled} }
+func Symptoms() []Symptom {
+	return []Symptom{LockedOut, TurnedAway, Unheard, Failing, Slow, Late, Stalled}
+}
 
 const (
 	// MaxAck and maxAge are the times for nine in ten acknowledgements and deliveries. They leave time for a quorum around the world.
@@ -50,16 +53,17 @@ type Sample struct {
 	At     time.Time
 	Counts Counts // since the edge started
 
-	Users     int  // connected now
-	UsersLost int  // this edge's share of the users that its region has lost lately
-	Stalled   bool // core does not serve the edge
+	Users   int  // connected now
+	Stalled bool // core does not serve the edge
+
+	// The people at each step. They are zero if the judge has only the counters of an edge of 0.4.0.
+	Connecting, Joining, Speaking Census
 }
 
 // A Judge turns the samples of one edge into verdicts. The zero value is ready to use, and the first sample marks the
 // edge's start.
 type Judge struct {
 	history history
-	lockout *lockout // nil: there is none
 }
 
 // Observe adds a sample, and returns the verdict on the last Window.
@@ -67,9 +71,12 @@ func (j *Judge) Observe(sample Sample) *rpc.Experience {
 	j.history.add(sample)
 	recent := j.history.last(Window)
 
-	if j.lockout == nil || !j.lockout.continues(recent, sample.At) {
-		j.lockout = findLockout(&j.history)
+	// A user who cannot connect never tries to join, so the earlier step comes first.
+	entering := sample.Connecting
+	if !entering.TooMany && (sample.Joining.TooMany || sample.Joining.Failed > entering.Failed) {
+		entering = sample.Joining
 	}
+	speaking := sample.Speaking
 
 	verdict := &rpc.Experience{
 		Users:    uint32(sample.Users),
@@ -79,6 +86,8 @@ func (j *Judge) Observe(sample Sample) *rpc.Experience {
 		Failed:   uint32(recent.Failed),
 		AckP90Ms: recent.Acks.p90MS(),
 		AgeP90Ms: recent.Ages.p90MS(),
+		Entering: entering.turnout(),
+		Speaking: speaking.turnout(),
 	}
 
 	var mostRefused uint64
@@ -89,12 +98,10 @@ func (j *Judge) Observe(sample Sample) *rpc.Experience {
 			verdict.Refusal = Reason(reason).String()
 		}
 	}
-	if j.lockout != nil {
-		verdict.Refusal = j.lockout.reason.String()
-	}
 
 	present := map[Symptom]bool{
-		LockedOut: j.lockout != nil,
+		LockedOut: entering.TooMany && !entering.ByService,
+		Unheard:   speaking.TooMany && !speaking.ByService,
 		Stalled:   sample.Stalled && sample.Users > 0,
 	}
 	longerShares := sharesOf(j.history.last(quietWindow))
@@ -103,6 +110,13 @@ func (j *Judge) Observe(sample Sample) *rpc.Experience {
 		onlyBad := share.bad > 0 && share.bad == share.all
 		present[symptom] = share.exceeded() || onlyBad && longerShares[symptom].exceeded()
 	}
+
+	// One sender that overruns the service is not the service's failure, as long as others are heard.
+	if speaking.Troubled == 1 && speaking.Tried > 1 {
+		present[Failing] = false
+	}
+	present[TurnedAway] = present[TurnedAway] || entering.TooMany && entering.ByService
+	present[Failing] = present[Failing] || speaking.TooMany && speaking.ByService
 
 	for _, symptom := range Symptoms() {
 		if present[symptom] {

@@ -27,7 +27,7 @@ func symptoms(regions []experience.RegionService) (items list) {
 				where += fmt.Sprintf(", on %d of %d edges (such as %s)", len(affected), len(region.Edges), affected[0].Name)
 			}
 
-			found := OfSymptom(experience.Symptom(symptom), figures, affected[0].Refusal)
+			found := OfSymptom(experience.Symptom(symptom), figures)
 			found.Cause = where + ", " + found.Cause
 			items.add(region.Region, "", found)
 			items[len(items)-1].Symptom = true
@@ -37,10 +37,12 @@ func symptoms(regions []experience.RegionService) (items list) {
 }
 
 // OfSymptom returns the problem that describes a symptom.
-func OfSymptom(symptom experience.Symptom, figures experience.Figures, refusal string) *rpc.Problem {
+func OfSymptom(symptom experience.Symptom, figures experience.Figures) *rpc.Problem {
 	switch symptom {
 	case experience.LockedOut:
-		return UsersCannotGetIn.Because("users are locked out: fewer get in than before, and more are refused (reason: %s)", refusal)
+		return UsersCannotGetIn.Because("users are locked out%s", describeTurnout(figures.Entering))
+	case experience.Unheard:
+		return PublishesRefused.Because("users' messages are refused%s", describeTurnout(figures.Speaking))
 	case experience.TurnedAway:
 		return UsersCannotGetIn.Because("arrivals are turned away: %d attempts were shed, and %d connected", figures.Shed, figures.Entered)
 	case experience.Failing:
@@ -53,4 +55,12 @@ func OfSymptom(symptom experience.Symptom, figures experience.Figures, refusal s
 		return ChatIsLate.Because("chat has stopped in some or all rooms")
 	}
 	return ProcessDown.Because("edges report %q, which only a newer version can explain", symptom)
+}
+
+// describeTurnout returns the end of a sentence, which is empty for edges of 0.5.0.
+func describeTurnout(people experience.Turnout) string {
+	if people.Refusal == "" {
+		return ""
+	}
+	return fmt.Sprintf(": %d of the %d who tried have not succeeded (reason: %s)", people.Failed, people.Tried, people.Refusal)
 }

@@ -31,6 +31,13 @@ type Refusal struct {
 	// audience and algorithm, quoted and shortened.
 	Message    string
 	RetryAfter time.Duration // when the same token may be accepted; 0: a retry does not help
+	// Signed has the token's claims if its signature is valid, and is nil otherwise. They say who was refused, and grant nothing.
+	Signed *token.Payload
+}
+
+func (r *Refusal) of(signed *token.Payload) *Refusal {
+	r.Signed = signed
+	return r
 }
 
 func (r *Refusal) Error() string { return r.Message }

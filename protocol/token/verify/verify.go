@@ -121,17 +121,20 @@ func (v *Verifier) VerifyWithKey(ctx context.Context, raw string) (*token.Payloa
 
 	// A client that was offline during a rotation should fetch a new token, and not give up.
 	if a.needsOtherKey() && a.issuer.signedByRemovedKey(a.parsed, a.key) {
-		return nil, nil, Refuse(Expired, "the token's key is no longer accepted; get a new token")
+		return nil, nil, Refuse(Expired, "the token's key is no longer accepted; get a new token").of(&a.claims)
+	}
+	if errors.Is(a.err, jwt.ErrTokenInvalidClaims) { // the parser checks the claims after the signature
+		return nil, nil, classify(a.err, a.parsed, raw).of(&a.claims)
 	}
 	if a.err != nil {
 		return nil, nil, classify(a.err, a.parsed, raw)
 	}
 
 	if r := a.issuer.checkRecipient(&a.claims); r != nil {
-		return nil, nil, r
+		return nil, nil, r.of(&a.claims)
 	}
 	if err := a.claims.Check(); err != nil {
-		return nil, nil, Refuse("claims", "the token's claims are invalid: %v", err)
+		return nil, nil, Refuse("claims", "the token's claims are invalid: %v", err).of(&a.claims)
 	}
 	return &a.claims, a.signer, nil
 }

@@ -13,22 +13,19 @@ import (
 // reportInterval is how often an edge judges its service.
 const reportInterval = 2 * time.Second
 
-// Edges stands for all edges of a cluster. A test sets the exported fields at any time. Core never tells these edges
-// how many users their predecessors had, so they do not notice a lockout that begins with them.
+// Edges stands for all edges of a cluster. A test sets the exported fields at any time.
 type Edges struct {
 	Users        int
 	Old          bool // they do not measure the service, like those of 0.4.0
 	Disconnected bool
 	Drained      bool
+	LockedOut    bool // they find that too many people fail to get in
+	Unheard      bool // or to speak
 
 	// Events per second.
-	Arrivals int // as many users leave
-	Refusals int // of tokens
 	Accepted int // users' messages that are acknowledged at once
 	Slow     int // those that take 2 s
 	Failed   int
-	Blocked  int // users' messages
-	Garbled  int // connections that are closed as malformed
 	Dropped  int // connections
 	Canary   int // the canary's messages
 	BackEnd  int // messages of the server API, which the measure of service counts as one sender's
@@ -44,8 +41,6 @@ type process struct {
 	canary  uint64
 	backEnd uint64 // without those that counts has
 	dropped int
-	blocked int
-	garbled int
 	judge   experience.Judge
 
 	symptoms []experience.Symptom
@@ -55,9 +50,6 @@ type process struct {
 func (e *Edges) Advance(duration time.Duration) {
 	for range duration / time.Second {
 		e.uptime += time.Second
-		e.counts.Connects += uint64(e.Arrivals)
-		e.counts.Joins += uint64(e.Arrivals)
-		e.counts.Refused[experience.Token] += uint64(e.Refusals)
 		e.counts.Acks[0] += uint64(e.Accepted)
 		e.counts.Acks[experience.Bucket(2*time.Second)] += uint64(e.Slow)
 		e.counts.Failed += uint64(e.Failed)
@@ -68,28 +60,25 @@ func (e *Edges) Advance(duration time.Duration) {
 			e.counts.Acks[0]++
 		}
 		e.dropped += e.Dropped
-		e.blocked += e.Blocked
-		e.garbled += e.Garbled
 		if e.Old || e.uptime%reportInterval != 0 {
 			continue
 		}
 
 		e.symptoms = nil
 		sample := experience.Sample{At: time.Time{}.Add(e.uptime), Counts: e.counts, Users: e.Users, Stalled: e.Disconnected}
+		sample.Connecting.TooMany = e.LockedOut
+		sample.Speaking.TooMany = e.Unheard
 		for _, name := range e.judge.Observe(sample).GetSymptoms() {
 			e.symptoms = append(e.symptoms, experience.Symptom(name))
 		}
 	}
 }
 
-// Replace starts new edges, to which all users reconnect. Some of them are refused once, and give up.
-func (e *Edges) Replace(refused int) {
+// Replace starts new edges, to which all users reconnect.
+func (e *Edges) Replace() {
 	e.generation++
 	e.process = process{}
-	e.Users -= refused
 	e.counts.Connects = uint64(e.Users)
-	e.counts.Joins = uint64(e.Users)
-	e.counts.Refused[experience.Token] = uint64(refused)
 }
 
 // Samples returns what observe.Cluster.Samples would.
@@ -105,8 +94,6 @@ func (e *Edges) Samples() map[string]gate.Sample {
 		Dropped:      float64(e.dropped),
 		Counts:       all,
 		Publishes:    messages(all),
-		Denied:       map[string]float64{"blocked": float64(e.blocked)},
-		Dismissed:    map[string]float64{"malformed": float64(e.garbled)},
 	}
 	if e.Canary > 0 {
 		sample.Connections += 2

@@ -54,7 +54,7 @@ func TestAlertsAgreeWithRules(t *testing.T) {
 func symptomCases() (cases []ruleCase) {
 	for _, symptom := range experience.Symptoms() {
 		gauge := "edge_symptom symptom=" + string(symptom)
-		kind := problem.OfSymptom(symptom, experience.Figures{}, "").GetKind()
+		kind := problem.OfSymptom(symptom, experience.Figures{}).GetKind()
 		cases = append(cases, ruleCase{kind: problem.Kind(kind), firing: gauge + " is 1", quiet: []string{gauge + " is 0"}})
 	}
 	return cases

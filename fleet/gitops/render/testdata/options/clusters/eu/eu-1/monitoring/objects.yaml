@@ -261,8 +261,8 @@ spec:
         description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom
           {{ $labels.symptom }}.'
         runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/publishes-refused.md
-        summary: Messages are refused through no fault of their senders
-      expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom="failing"}[2m])
+        summary: Users' messages are refused, or fail
+      expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom=~"unheard|failing"}[2m])
         > 0.5)
       for: 1m
       labels:
