@@ -84,6 +84,8 @@ function turnout(people: Turnout | undefined) {
 function figures(r: Region, now: RegionActivity | undefined, reported: RegionService | undefined) {
   // Without any report, a zero would look like a measurement.
   const service = reported?.state === "unknown" && reported.users === 0 ? undefined : reported;
+  const edges = reported?.edges ?? [];
+  const reporting = edges.filter((e) => e.state !== "unknown");
 
   return el(
     "dl",
@@ -94,10 +96,7 @@ function figures(r: Region, now: RegionActivity | undefined, reported: RegionSer
     figure("Messages/s", number(now?.published_per_s)),
     figure("Ack p90", number(service?.ack_p90_ms, " ms")),
     figure("Chat age p90", number(service?.age_p90_ms, " ms")),
-    figure(
-      "Edges",
-      reported ? `${reported.edges.filter((e) => e.state !== "unknown").length} of ${reported.edges.length}` : number(null),
-    ),
+    figure("Edges", edges.length ? `${reporting.length} of ${edges.length}` : number(reported ? 0 : null)),
     figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
     figure("Shards led", number(r.leads)),
   );
