@@ -51,7 +51,7 @@ func TestThirdNodeNamesLinkThatDropsLargePackets(t *testing.T) {
 		if err != nil || address != farAddress {
 			return conn, err
 		}
-		return &narrowConn{Conn: conn, dropping: &dropping}, nil
+		return &narrowConn{Conn: conn, broken: dropping.Load}, nil
 	}
 	near.kill(t)
 	c.start(near)
@@ -64,21 +64,4 @@ func TestThirdNodeNamesLinkThatDropsLargePackets(t *testing.T) {
 		links := survey.BadLinks(status)
 		return len(links) == 1 && links.Between(near.cfg.Node, c.nodes[2].cfg.Node)
 	})
-}
-
-// A narrowConn loses a large write while dropping is set. As with TCP, nothing arrives after that.
-type narrowConn struct {
-	net.Conn
-	dropping *atomic.Bool
-	stuck    atomic.Bool
-}
-
-func (c *narrowConn) Write(b []byte) (int, error) {
-	if len(b) > 1400 && c.dropping.Load() {
-		c.stuck.Store(true)
-	}
-	if c.stuck.Load() {
-		return len(b), nil
-	}
-	return c.Conn.Write(b)
 }
