@@ -43,8 +43,9 @@ jobs:
         run: |
           first=$((100000 + GITHUB_RUN_NUMBER * 40))
           slips=$((10001 + GITHUB_RUN_NUMBER * 7 % 9990)) # the fault search has operators' slips only in these seeds
+          paths=$((20001 + GITHUB_RUN_NUMBER * 7 % 9990)) # and broken paths only in these
           set -x
-          make "$TARGET" RAPID_SEED="${first}0000" SEEDS="$first-$((first + 39)),$slips-$((slips + 6))" PARALLEL=3 RACE=off
+          make "$TARGET" RAPID_SEED="${first}0000" SEEDS="$first-$((first + 39)),$slips-$((slips + 6)),$paths-$((paths + 6))" PARALLEL=3 RACE=off
         env:
           TARGET: ${{ matrix.target }}
           NO_SKIPS: "1"

@@ -16,15 +16,18 @@ import (
 
 // A roundRecord keeps a round for the judges. They run at the end, when all of its messages have arrived.
 type roundRecord struct {
-	round   faultRound
-	began   time.Duration
-	victim  string
-	faulty  []string
-	samples []statusSample
+	round        faultRound
+	began        time.Duration
+	victim       string
+	victimRegion string // only in a grey round
+	faulty       []string
+	samples      []statusSample
 }
 
 // now returns the present moment, as the judges count it.
-func (s *search) now() time.Duration { return s.stalls.awake(s.load.Begin, time.Now()) }
+func (s *search) now() time.Duration { return s.momentOf(time.Now()) }
+
+func (s *search) momentOf(at time.Time) time.Duration { return s.stalls.awake(s.load.Begin, at) }
 
 // markFaulty lets the status blame processes for the rest of the run, because the effects of a fault outlast its round.
 func (s *search) markFaulty(processes ...*rig.Process) {
@@ -40,6 +43,10 @@ func (s *search) recordRound(t *testing.T, round faultRound, victim, bystander *
 	observers = append(observers, bystander) // a story may stop the others
 
 	record := roundRecord{round: round, began: s.now(), victim: victim.Name}
+	if round.isGrey() {
+		record.victimRegion = regionFlag(victim)
+	}
+
 	stopSampling := repeatEvery(t.Context(), time.Second, func(ctx context.Context) {
 		for _, observer := range observers {
 			status, err := s.statusAt(ctx, s.Addresses[slices.Index(s.Cores, observer)])
@@ -80,7 +87,11 @@ var strangerWarning = regexp.MustCompile(`another cluster: (core \S+) belongs to
 
 // sampleOf reads sources such as "edge e1", "core node c1" and, for a node that was replaced, "core node c1.2".
 func sampleOf(summary problem.Summary, at time.Duration) statusSample {
-	sample := statusSample{at: at}
+	sample := statusSample{at: at, states: map[string]string{}}
+	for _, region := range summary.Service {
+		sample.states[region.Region] = region.State
+	}
+
 	for _, item := range summary.Problems {
 		sample.problems = append(sample.problems, item.String())
 
@@ -99,7 +110,7 @@ func sampleOf(summary problem.Summary, at time.Duration) statusSample {
 // checkExperience judges the status in all rounds, and the age of messages in the grey ones.
 func (s *search) checkExperience(t *testing.T, events []history.Event) {
 	t.Helper()
-	deliveries := s.deliveriesOf(events)
+	deliveries := s.waitsFor(history.Deliver, s.load, events)
 	for _, record := range s.records {
 		green := timeFalselyGreen(record.samples, deliveries, len(s.load.Members))
 		blaming := timeBlamingHealthy(record.samples, record.faulty)
@@ -113,6 +124,9 @@ func (s *search) checkExperience(t *testing.T, events []history.Event) {
 		}
 		if record.round.isGrey() {
 			checkGreyRound(t, record, deliveries)
+		}
+		if record.round.isPath() {
+			s.checkResidents(t, record)
 		}
 	}
 }
@@ -136,24 +150,35 @@ func checkGreyRound(t *testing.T, record roundRecord, deliveries []delivery) {
 	if err := grey.judge(deliveries, record.began); err != nil {
 		t.Errorf("BROKEN age: %s: %v", grey.name, err)
 	}
-	if !namesVictim(record.samples, record.victim, record.began) {
+
+	// A broken path may be one that nothing needs.
+	if !grey.isPath() && !namesVictim(record.samples, record.victim, record.began) {
 		t.Errorf("BROKEN status: %s: in the second half of the round, the status did not name %s", grey.name, record.victim)
 	}
 }
 
-// deliveriesOf leaves out messages that never arrived. Those break the rule "history" or "service".
-func (s *search) deliveriesOf(events []history.Event) (deliveries []delivery) {
-	sentAt := map[string]time.Duration{}
+// waitsFor returns how long a load's clients waited for each history.Deliver or history.Ack. A message that was not acknowledged
+// arrives never. One that was not delivered is left out, because it breaks the rule "history" or "service".
+func (s *search) waitsFor(kind history.Kind, load *rig.Load, events []history.Event) (waits []delivery) {
+	sent := map[string]delivery{}
+	arrived := map[string]bool{}
 	for _, event := range events {
-		at := s.stalls.awake(s.load.Begin, s.load.Begin.Add(time.Duration(event.At)))
-		sent, wasSent := sentAt[event.ID]
+		at := s.momentOf(load.Begin.Add(time.Duration(event.At)))
+		message, wasSent := sent[event.ID]
 
 		switch {
 		case event.Kind == history.Send && !wasSent:
-			sentAt[event.ID] = at
-		case event.Kind == history.Deliver && wasSent:
-			deliveries = append(deliveries, delivery{reader: event.Client, sent: sent, arrived: at})
+			sent[event.ID] = delivery{sender: event.Client, reader: event.Client, sent: at, arrived: never}
+		case event.Kind == kind && wasSent:
+			waits = append(waits, delivery{sender: message.sender, reader: event.Client, sent: message.sent, arrived: at})
+			arrived[event.ID] = true
 		}
 	}
-	return deliveries
+
+	for id, message := range sent {
+		if kind == history.Ack && !arrived[id] {
+			waits = append(waits, message)
+		}
+	}
+	return waits
 }

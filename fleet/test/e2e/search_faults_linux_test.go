@@ -49,7 +49,8 @@ type fault struct {
 	fills  bool // the core nodes need small disks
 	remote bool // the victim must be in remoteRegion
 
-	judge ageJudge // only grey faults have one
+	judge      ageJudge // only grey faults have one
+	breaksPath bool     // it is one of pathFaults
 
 	// Only slips have these.
 	mayTakeOver bool // its stranger may rightly replace a member that does not answer
@@ -124,6 +125,8 @@ func (r faultRound) String() string {
 
 func (r faultRound) isGrey() bool { return slices.ContainsFunc(r.faults, fault.isGrey) }
 
+func (r faultRound) isPath() bool { return slices.ContainsFunc(r.faults, fault.isPath) }
+
 // anyFault reports whether a fault of the rounds satisfies f.
 func anyFault(rounds []faultRound, f func(fault) bool) bool {
 	return slices.ContainsFunc(rounds, func(r faultRound) bool { return slices.ContainsFunc(r.faults, f) })
@@ -174,7 +177,7 @@ func drawRounds(source *rand.Rand) []faultRound {
 // namedSchedule returns a long round against the leader for each word, such as "bridge+edge-paused".
 func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 	t.Helper()
-	all := slices.Concat(searchFaults, searchStories, sixNodeFaults, greyFaults, searchSlips)
+	all := slices.Concat(searchFaults, searchStories, sixNodeFaults, greyFaults, pathFaults, searchSlips)
 	for word := range strings.FieldsSeq(text) {
 		if i := slices.IndexFunc(all, func(f fault) bool { return f.name == word && f.class == onCluster }); i >= 0 {
 			rounds = append(rounds, faultRound{faults: all[i : i+1], leader: true, remote: all[i].remote})

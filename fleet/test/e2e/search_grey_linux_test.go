@@ -1,12 +1,15 @@
 package e2e
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // greyFaults leave the victim working, but badly. They run on three distant regions, of which the victim's has the
@@ -89,13 +92,37 @@ func (s *search) separateRegions(t *testing.T) {
 
 	rules := s.net.oneWay(s.Cores, s.Cores, packetsDistant)
 	for i, edge := range s.Edges {
-		nearest := i + 1 // the node that this edge tries first
+		nearest := (i + 1) % rig.CoreCount // the node that this edge tries first
 		edge.Args[slices.Index(edge.Args, "--region")+1] = greyRegions[nearest]
 
 		distant := slices.Delete(slices.Clone(s.Cores), nearest, nearest+1)
 		rules = append(rules, s.net.bothWays(edge, distant, packetsDistant)...)
 	}
 	s.net.impose(t, rules)
+}
+
+// regionFlag returns the region of a process that was given one.
+func regionFlag(p *rig.Process) string { return p.Args[slices.Index(p.Args, "--region")+1] }
+
+// edgeBeside returns the edge of a core node's region.
+func (s *search) edgeBeside(core *rig.Process) *rig.Process {
+	return s.Edges[slices.IndexFunc(s.Edges, func(edge *rig.Process) bool { return regionFlag(edge) == regionFlag(core) })]
+}
+
+// moveControlHome hands control to the home region's node. Unlike the room shards, it does not go there by itself.
+func (s *search) moveControlHome(t *testing.T) {
+	t.Helper()
+	home := s.Cores[0].Name
+	s.MustCall(t, "hand control to "+home, func(ctx context.Context, op rpc.OperatorClient) error {
+		node, err := op.GetNode(ctx, &rpc.StatusRequest{})
+		isControlAtHome := func(shard *rpc.ShardStatus) bool { return shard.GetShard() == 0 && shard.GetLeader() == home }
+		if err != nil || slices.ContainsFunc(node.GetShards(), isControlAtHome) {
+			return err
+		}
+
+		result, err := op.TransferLeader(ctx, &rpc.TransferLeaderRequest{Shard: 0, Node: home})
+		return cmp.Or(err, result.Err())
+	})
 }
 
 // awaitLeadersAtHome waits until the home region's node leads all room shards.

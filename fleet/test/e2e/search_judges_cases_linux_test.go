@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 )
 
@@ -54,6 +56,11 @@ func TestSearchJudgesAges(t *testing.T) {
 		{"no messages", judgeAges, nil, true},
 		{"one pause", judgePauses, chatWith(3*time.Second, [2]float64{0, 5}), false},
 		{"two pauses", judgePauses, chatWith(3*time.Second, [2]float64{0, 2}, [2]float64{24, 25}), true},
+		{"served again, but slowly", judgeService, chatWith(2*time.Second, [2]float64{0, 28}), false},
+		{"served again in time", judgeService, chatWith(10*time.Second, [2]float64{0, 20}), false},
+		{"served again too late", judgeService, chatWith(10*time.Second, [2]float64{0, 22}), true},
+		{"served only for a while", judgeService, chatWith(4*time.Second, [2]float64{0, 5}, [2]float64{24, 28}), true},
+		{"nothing is served", judgeService, nil, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			err := test.judge(test.deliveries, 0)
@@ -107,6 +114,85 @@ func TestSearchJudgesBlame(t *testing.T) {
 			}
 			if got := namesVictim(test.samples, "c1", 0); got != test.wantNamed {
 				t.Errorf("named the victim: %t, want %t", got, test.wantNamed)
+			}
+		})
+	}
+}
+
+// residentsWith returns the acknowledgements of users who publish once a second around a round that begins at 0. Those
+// messages that the first few send within a span, which is in seconds, are acknowledged at its end.
+func residentsWith(failing int, span [2]int) (acks []delivery) {
+	from := time.Duration(span[0]) * time.Second
+	until := time.Duration(span[1]) * time.Second
+	for user := range residentRooms {
+		for sent := -greyBaseline; sent < greyRound; sent += time.Second {
+			ack := delivery{reader: fmt.Sprint("user-", user), sent: sent, arrived: sent + 200*time.Millisecond}
+			if user < failing && from <= sent && sent < until {
+				ack.arrived = until
+			}
+			acks = append(acks, ack)
+		}
+	}
+	return acks
+}
+
+// regionIn returns a sample for each second of a round that begins at 0. Up to a certain second, they give eu a state, or do
+// not list it if that is empty. After that, eu is unknown.
+func regionIn(state string, lastSecond float64) (samples []statusSample) {
+	for at := time.Duration(0); at <= greyRound; at += time.Second {
+		service := []experience.RegionService{{Region: "eu", Figures: experience.Figures{State: state}}}
+		switch {
+		case at.Seconds() > lastSecond:
+			service[0].State = experience.Unknown
+		case state == "":
+			service = nil
+		}
+		samples = append(samples, sampleOf(problem.Summary{Service: service}, at))
+	}
+	return samples
+}
+
+func TestSearchJudgesRegionStatus(t *testing.T) {
+	served := regionSeen{acks: residentsWith(0, [2]int{})}
+	failing := regionSeen{acks: residentsWith(5, [2]int{0, 30})}
+	fewFailing := regionSeen{acks: residentsWith(4, [2]int{0, 30})}
+	recovered := regionSeen{acks: residentsWith(8, [2]int{0, 5})}
+	lateChat := regionSeen{acks: served.acks, deliveries: chatWith(3*time.Second, [2]float64{0, 28})}
+
+	// Each user has lost one message, and the later ones were acknowledged.
+	oneLost := regionSeen{acks: slices.Clone(served.acks)}
+	for i, ack := range oneLost.acks {
+		if ack.sent == 0 {
+			oneLost.acks[i].arrived = never
+		}
+	}
+
+	for _, test := range []struct {
+		name       string
+		region     regionSeen
+		samples    []statusSample
+		wantBroken bool
+	}{
+		{"served and good", served, regionIn(experience.Good, 28), false},
+		{"served, but degraded", served, regionIn(experience.Degraded, 28), true},
+		{"served, but missing", served, regionIn("", 28), true},
+		{"failing and degraded", failing, regionIn(experience.Degraded, 28), false},
+		{"failing, but good", failing, regionIn(experience.Good, 15), true},
+		{"failing, but idle", failing, regionIn(experience.Idle, 28), true},
+		{"failing, and good only at first", failing, regionIn(experience.Good, 14), false},
+		{"cut off and missing", failing, regionIn("", 28), false},
+		{"healthy, but missing for a moment", regionSeen{healthy: true, acks: failing.acks}, regionIn("", 0), true},
+		{"a few are failing, and it is good", fewFailing, regionIn(experience.Good, 28), false},
+		{"all have succeeded since, and it is good", oneLost, regionIn(experience.Good, 28), false},
+		{"recovered, and degraded for a while", recovered, regionIn(experience.Degraded, 25), false},
+		{"recovered, but still degraded", recovered, regionIn(experience.Degraded, 26), true},
+		{"late and degraded", lateChat, regionIn(experience.Degraded, 28), false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			test.region.name = "eu"
+			err := judgeRegionStatus(test.samples, test.region, 0)
+			if broken := err != nil; broken != test.wantBroken {
+				t.Errorf("got %v, want broken: %t", err, test.wantBroken)
 			}
 		})
 	}

@@ -98,7 +98,7 @@ func runApart(t *testing.T, program string, seed uint64, base string) {
 	out, used, err := execSeed(t, program, seed, base)
 	var summary strings.Builder // in one piece, because other seeds write too
 	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "schedule:") || strings.Contains(line, "without service:") || strings.Contains(line, "BROKEN") {
+		if strings.Contains(line, "schedule:") || strings.Contains(line, "without service:") || strings.Contains(line, "served again") || strings.Contains(line, "BROKEN") {
 			summary.WriteString(strings.TrimLeft(line, " "))
 		}
 	}
@@ -119,10 +119,11 @@ func runApart(t *testing.T, program string, seed uint64, base string) {
 // A search is the run of one seed.
 type search struct {
 	*rig.Cluster
-	net    *network
-	load   *rig.Load
-	source *rand.Rand
-	stalls *stallWatch
+	net       *network
+	load      *rig.Load
+	residents *residentLoad // only with a path fault
+	source    *rand.Rand
+	stalls    *stallWatch
 	// spoiled is the node whose data may be damaged. That may be noticed much later, so it remains the victim:
 	// otherwise two nodes could be out at once.
 	spoiled *rig.Process
@@ -157,7 +158,17 @@ func runSeed(t *testing.T) {
 		load.Rooms, load.Interval = 12, 400*time.Millisecond // three rooms match remoteRooms
 		s.slowCopies(t)
 	}
-	s.load = rig.StartLoad(t, s.Cluster, load)
+	served := s.Cluster
+	serviceLimit := faultLimit
+	if rounds[0].isPath() {
+		load.Interval = 500 * time.Millisecond // the residents add their own messages
+		served = s.withoutEdgeOf(s.pathVictim(rounds[0]))
+		serviceLimit = greyRecovery
+	}
+	s.load = rig.StartLoad(t, served, load)
+	if rounds[0].isPath() {
+		s.residents = s.addResidents(t, s.pathVictim(rounds[0]), n)
+	}
 	s.addViewers(t)
 	stopSteady := s.addSteadyClients(t)
 	defer stopSteady()
@@ -181,10 +192,8 @@ func runSeed(t *testing.T) {
 	rest()
 	stopSteady()
 	events := s.load.Complete(t)
-	if report := s.load.Check(t, events); !report.OK() || report.Gaps > 0 || len(s.load.Behind) > 0 {
-		t.Errorf("BROKEN history: %s; readers that are behind: %v", report, s.load.Behind) // the rooms keep everything, so a gap is a loss
-	}
-	s.checkService(t, events, from, to)
+	checkHistory(t, s.load, events)
+	s.checkService(t, events, from, to, serviceLimit)
 	s.checkExperience(t, events)
 	s.repair(t, nil) // reading the logs may have revealed damage
 	s.until(t, "BROKEN recovery", func() error { return s.allVote(t.Context()) })
@@ -202,6 +211,8 @@ func seedSchedule(source *rand.Rand, seed uint64) (rounds []faultRound, sixNodes
 	case firstSlipSeed <= seed && seed <= lastSlipSeed:
 		rounds = slipSchedule(source, seed)
 		return rounds, anyFault(rounds, needsSixNodes)
+	case firstPathSeed <= seed && seed <= lastPathSeed:
+		return pathSchedule(seed), false
 	case hasSixNodes(seed):
 		return sixNodeSchedule(source, seed/3), true
 	case greySchedule(seed) != nil:
@@ -236,6 +247,11 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound, seed uint64) {
 		s.Cluster = rig.StartCluster(t, o)
 	}
 	s.net.cluster = s.Cluster
+	paths := anyFault(rounds, fault.isPath)
+	if paths {
+		s.AddEdge(t, append(edge, "--region", homeRegion)...)
+		s.net.markProtocols(t)
+	}
 	var err error
 	s.Operator, err = pki.Load(s.OperatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
 	succeed(t, err)
@@ -275,6 +291,9 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound, seed uint64) {
 	if grey {
 		s.awaitLeadersAtHome(t) // before the load, because a transfer would raise the normal age of messages
 	}
+	if paths {
+		s.moveControlHome(t)
+	}
 	st, err := s.statusAt(t.Context(), s.Addresses[0])
 	succeed(t, err)
 	s.state = st.GetState()
@@ -288,6 +307,9 @@ func (s *search) play(t *testing.T, r faultRound) {
 	victim := s.leaderFor(t, r)
 	if other := s.otherCore(victim); !r.leader {
 		victim = other
+	}
+	if r.isPath() {
+		victim = s.pathVictim(r)
 	}
 	victim = cmp.Or(s.spoiled, victim)
 	targets := map[faultClass]*rig.Process{

@@ -28,6 +28,7 @@ type network struct {
 // What happens to the packets of a link.
 const (
 	packetsDropped   = "drop"
+	packetsRefused   = "tcp flags & rst == 0 reject with tcp reset" // the reset itself must pass
 	packetsLossy     = "numgen random mod 100 < 5 drop"
 	packetsVeryLossy = "numgen random mod 100 < 20 drop"
 	packetsDelayed   = "meta mark set 1"
@@ -40,6 +41,9 @@ const (
 	distantDelay     = 50 * time.Millisecond
 	firstGroup       = 61000
 )
+
+// newConnections matches the first packet of a connection.
+const newConnections = "tcp flags & (syn | ack) == syn"
 
 // Strangers run on a spare machine. No fault touches the connections that they open.
 const (
@@ -64,12 +68,26 @@ func newNetwork(t *testing.T) *network {
 func (n *network) group(p *rig.Process) int { return firstGroup + slices.Index(n.cluster.All(), p) }
 
 // link returns the rules for all packets from one process to another, whichever of them opened the connection.
-func (n *network) link(from, to *rig.Process, action string) (rules []string) {
-	if i := slices.Index(n.cluster.Cores, to); i >= 0 {
-		rules = append(rules, fmt.Sprintf("ct mark %d tcp dport %s %s", n.group(from), rig.Port(n.cluster.Addresses[i]), action))
+func (n *network) link(from, to *rig.Process, action string) []string {
+	return slices.Concat(n.connections(from, to, "dport", action), n.connections(to, from, "sport", action))
+}
+
+// connections returns the rule for the connections that a client opens to a server: with "dport" for the client's packets,
+// and with "sport" for the server's. Only core nodes are servers.
+func (n *network) connections(client, server *rig.Process, direction, action string) []string {
+	i := slices.Index(n.cluster.Cores, server)
+	if i < 0 || client == server {
+		return nil
 	}
-	if i := slices.Index(n.cluster.Cores, from); i >= 0 {
-		rules = append(rules, fmt.Sprintf("ct mark %d tcp sport %s %s", n.group(to), rig.Port(n.cluster.Addresses[i]), action))
+	return []string{fmt.Sprintf("ct mark & %#x == %d tcp %s %s %s", groupBits, n.group(client), direction, rig.Port(n.cluster.Addresses[i]), action)}
+}
+
+// calls returns the rules for the packets that some processes send on the connections that they open to others.
+func (n *network) calls(clients, servers []*rig.Process, action string) (rules []string) {
+	for _, client := range clients {
+		for _, server := range servers {
+			rules = append(rules, n.connections(client, server, "dport", action)...)
+		}
 	}
 	return rules
 }
@@ -78,9 +96,7 @@ func (n *network) link(from, to *rig.Process, action string) (rules []string) {
 func (n *network) oneWay(from, to []*rig.Process, action string) (rules []string) {
 	for _, a := range from {
 		for _, b := range to {
-			if a != b {
-				rules = append(rules, n.link(a, b, action)...)
-			}
+			rules = append(rules, n.link(a, b, action)...)
 		}
 	}
 	return rules

@@ -77,7 +77,7 @@ func (s *search) addSteadyClients(t *testing.T) (stop func()) {
 	t.Helper()
 	l := s.load
 	var steady []*checked.Member
-	for i := range s.Endpoints {
+	for i := range s.load.Cluster.Endpoints {
 		steady = append(steady, l.AddMember(t, fmt.Sprint("steady-", i), l.Rooms[i%len(l.Rooms)], i))
 	}
 	return repeatEvery(t.Context(), time.Second, func(ctx context.Context) {
@@ -96,7 +96,7 @@ const (
 // addViewers adds a client for each endpoint that only reads.
 func (s *search) addViewers(t *testing.T) {
 	t.Helper()
-	for i := range s.Endpoints {
+	for i := range s.load.Cluster.Endpoints {
 		s.load.AddMember(t, fmt.Sprint(viewerPrefix, i), s.load.Rooms[i%len(s.load.Rooms)], i)
 	}
 }
@@ -135,8 +135,15 @@ func (s *search) checkMembers(t *testing.T, v *visitors) {
 	t.Logf("all agree on the members after %.1f s", time.Since(began).Seconds())
 }
 
+func checkHistory(t *testing.T, load *rig.Load, events []history.Event) {
+	t.Helper()
+	if report := load.Check(t, events); !report.OK() || report.Gaps > 0 || len(load.Behind) > 0 {
+		t.Errorf("BROKEN history: %s; readers that are behind: %v", report, load.Behind) // the rooms keep everything, so a gap is a loss
+	}
+}
+
 // checkService finds the longest time in which a client got no acknowledgement, or no message.
-func (s *search) checkService(t *testing.T, events []history.Event, from, to time.Time) {
+func (s *search) checkService(t *testing.T, events []history.Event, from, to time.Time, limit time.Duration) {
 	t.Helper()
 	var longest time.Duration
 	var what string
@@ -160,7 +167,7 @@ func (s *search) checkService(t *testing.T, events []history.Event, from, to tim
 		}
 	}
 	t.Logf("longest time without service: %.1f s (%s); stalls of the test: %.1f s", longest.Seconds(), what, (to.Sub(from) - s.stalls.awake(from, to)).Seconds())
-	if longest > faultLimit {
+	if longest > limit {
 		t.Errorf("BROKEN service: %s, for %.1f s", what, longest.Seconds())
 	}
 }

@@ -14,6 +14,8 @@ func TestSeedsKeepTheirSchedules(t *testing.T) {
 		20:    "[heavy-loss (leader: true)]",
 		9601:  "[rolling-replacement (leader: false) core-clock + bridge + move for 1.725s (leader: true)]",
 		10001: "[namesake for 12s (leader: true) bridge + disk-lost for 2.948s (leader: true)]",
+		20001: "[large-packets (leader: true)]",
+		20044: "[grpc-reset (leader: false)]",
 	} {
 		rounds, _ := seedSchedule(faultSource(seed), seed)
 		if got := fmt.Sprint(rounds); got != want {

@@ -28,7 +28,7 @@ var searchSlips = []fault{
 	{name: "address-reused", class: onMembership, begin: reuseAddress, twoRegions: true, stopsVictim: true},
 }
 
-// The seeds that have a slip. The others have the grey faults and the stories.
+// The seeds that have a slip.
 const (
 	firstSlipSeed = 10001
 	lastSlipSeed  = 19999

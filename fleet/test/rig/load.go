@@ -22,6 +22,7 @@ type LoadOptions struct {
 	Interval time.Duration // mean time between two messages of a member
 	Seed     uint64        // seeds the random times between messages
 	Prefix   string        // is put before room and user names
+	Padding  string        // see checked.Options
 	// CatchUpTimeout is how long members may take to read the rest of the log; 0: Timeout.
 	CatchUpTimeout time.Duration
 
@@ -46,7 +47,7 @@ type Load struct {
 // StartLoad connects the members, spread over all endpoints, and lets them publish.
 func StartLoad(t T, c *Cluster, o LoadOptions) *Load {
 	t.Helper()
-	l := &Load{Group: checked.NewGroup(checked.Options{Retry: true}), Cluster: c, Options: o}
+	l := &Load{Group: checked.NewGroup(checked.Options{Retry: true, Padding: o.Padding}), Cluster: c, Options: o}
 	t.Cleanup(l.Close)
 
 	for i := range o.Rooms {
