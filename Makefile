@@ -257,11 +257,11 @@ endif
 .lint-workflows: $(ACTIONLINT)
 	$(ACTIONLINT) .github/workflows/*.yml docs/examples/fleet-plan/plan.yml
 
-# Seed 17 has a damaged node that must not vote, and a partition. Seed 20 has a leader that loses packets.
+# Seed 17 has a damaged node that must not vote, and a partition. Seed 20001 has a leader whose links drop large packets.
 # Seed 10001 has a second process with a member's name.
 .faults: .all-tools
 	rm -rf bin/faults-ci && mkdir bin/faults-ci
-	BARRAGE_SEEDS=17,20,10001 BARRAGE_PARALLEL=2 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m
+	BARRAGE_SEEDS=17,20001,10001 BARRAGE_PARALLEL=2 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m
 
 # CI compiles for the race detector while other tests wait.
 .race-build: .race-system
