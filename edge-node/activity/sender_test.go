@@ -2,9 +2,11 @@ package activity
 
 import (
 	"testing"
+	"time"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func TestSenderWeighsTheSameHoweverMuchItSends(t *testing.T) {
@@ -60,5 +62,22 @@ func TestOnlyACanarysRoomIsLeftOut(t *testing.T) {
 		if got := meter.endPeriod().Counts.Ages[0]; got != want {
 			t.Errorf("%s: got %d deliveries, want %d", room, got, want)
 		}
+	}
+}
+
+func TestLargestSenderIsAUserNotAConnection(t *testing.T) {
+	var meter Meter
+	began := time.Now()
+	meter.volume.report(&rpc.Experience{}, began)
+
+	meter.NewSender(&auth.Claims{User: "ann"}).Sent(30_000)
+	for range 4 {
+		meter.NewSender(&auth.Claims{User: "eve"}).Sent(10_000)
+	}
+
+	var report rpc.Experience
+	meter.volume.report(&report, began.Add(10*time.Second))
+	if report.LargestSender != "eve" || report.LargestSenderBytesPerS != 4000 || report.SentBytesPerS != 7000 {
+		t.Errorf("got %v, want eve with 4000 of 7000 bytes a second", &report)
 	}
 }

@@ -102,7 +102,7 @@ func (j *Judge) Observe(sample Sample) *rpc.Experience {
 	present := map[Symptom]bool{
 		LockedOut: entering.TooMany && !entering.ByService,
 		Unheard:   speaking.TooMany && !speaking.ByService,
-		Stalled:   sample.Stalled && sample.Users > 0,
+		Stalled:   sample.Stalled && j.history.hadUsers(), // it sends them away, and they may have nowhere to go
 	}
 	longerShares := sharesOf(j.history.last(quietWindow))
 	for symptom, share := range sharesOf(recent) {

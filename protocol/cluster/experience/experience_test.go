@@ -65,6 +65,7 @@ func TestSymptoms(t *testing.T) {
 		"slow leader":                     {{length: minute, messages: 5, ack: time.Second}, {length: moment, messages: 5, ack: 1100 * time.Millisecond, want: Slow}},
 		"old chat":                        {{length: minute, messages: 5, age: 2 * time.Second}, {length: moment, messages: 5, age: time.Hour, want: Late}, {length: moment}},
 		"core does not work":              {{length: moment, stalled: true}, {length: moment, stalled: true, users: 1, want: Stalled}},
+		"its users have been sent away":   {{length: moment, users: 1}, {length: moment, stalled: true, want: Stalled}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(8) {

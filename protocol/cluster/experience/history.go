@@ -1,6 +1,7 @@
 package experience
 
 import (
+	"slices"
 	"sort"
 	"time"
 )
@@ -33,4 +34,9 @@ func (h *history) indexAt(age time.Duration) int {
 // last returns the counts of the window that ends now.
 func (h *history) last(window time.Duration) Counts {
 	return h.newest.Counts.Since(h.samples[h.indexAt(window)].Counts)
+}
+
+// hadUsers reports whether users are connected, or were in any sample.
+func (h *history) hadUsers() bool {
+	return h.newest.Users > 0 || slices.ContainsFunc(h.samples, func(sample Sample) bool { return sample.Users > 0 })
 }
