@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/barrage-im/barrage/core/replica/election"
 	"github.com/barrage-im/barrage/core/replica/raftnet"
 )
@@ -253,10 +255,15 @@ func (p *prober) recordResponse(peer string, due time.Duration, encoded []byte) 
 	return nil
 }
 
-func (p *prober) recordWrite(took time.Duration, now time.Time) {
+func (p *prober) recordWrite(entries []*raft.Log, took time.Duration, now time.Time) {
+	bytes := 0
+	for _, entry := range entries {
+		bytes += len(entry.Data)
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.detector.RecordWrite(took, now)
+	p.detector.RecordWrite(bytes, took, now)
 }
 
 func (p *prober) stopMeasuring(peer string) {

@@ -32,7 +32,7 @@ func (s *Shard) logOptions(dir string) raftlog.Options {
 			now := time.Now()
 			s.metrics.fsync.Observe(now.Sub(start).Seconds())
 			n.writes.add(now.Sub(start), now)
-			n.prober.recordWrite(now.Sub(start), now)
+			n.prober.recordWrite(entries, now.Sub(start), now)
 			if err == nil {
 				plantEarlyApply(s, entries)
 			}

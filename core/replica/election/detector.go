@@ -50,6 +50,7 @@ type Detector struct {
 	self   string
 	beat   time.Duration
 	writes writeMeter
+	load   loadMeter
 	nodes  map[string]*history // self, and the peers that have reported or were found unusable
 	latest measurements        // of the last call to Evaluate
 
@@ -130,7 +131,10 @@ func (d *Detector) probationOf(id string) *probation {
 }
 
 // RecordWrite notes a write to one of this node's logs.
-func (d *Detector) RecordWrite(took time.Duration, now time.Time) { d.writes.add(took, now) }
+func (d *Detector) RecordWrite(bytes int, took time.Duration, now time.Time) {
+	d.writes.add(took, now)
+	d.load.add(bytes, d.beat, now)
+}
 
 // StopMeasuring drops the measurements of a peer that has left, or refuses probes. Its probation goes on, because a node
 // also refuses them while it stops.
@@ -147,29 +151,29 @@ func (d *Detector) Evaluate(voterSets [][]string, unfit bool, now time.Time) Rep
 	d.measure(unfit, now)
 
 	slow := map[string]string{}
-	unusable := map[string]string{}
+	waits := map[string]time.Duration{}
 	for _, voters := range voterSets {
 		for _, id := range voters {
 			if _, cause := d.latest.compare(id, voters); cause != "" {
 				slow[id] = cause
 			}
-			if cause := d.unusable(id, voters, now); cause != "" {
-				unusable[id] = cause
+			if wait := d.quorumWait(id, voters, now); wait > 0 {
+				waits[id] = max(waits[id], wait)
 			}
 		}
 	}
-	d.excuseLoad(slow, now)
+	d.excuseLoad(slow, waits, now)
 
 	// A node that accepts no connection may lead, and yet never have been probed.
-	for id := range unusable {
+	for id := range waits {
 		if d.nodes[id] == nil {
 			d.nodes[id] = &history{}
 		}
 	}
 
 	for id, node := range d.nodes {
-		if cause := unusable[id]; cause != "" {
-			node.update(cause, 0, d.probationOf(id), now) // the waits were its confirmation
+		if d.isUnusable(id, waits[id], now) {
+			node.update(describeWait(waits[id]), 0, d.probationOf(id), now) // the waits were its confirmation
 		} else {
 			node.update(slow[id], confirmBeats*d.beat, d.probationOf(id), now)
 		}
@@ -275,14 +279,15 @@ func (d *Detector) Replacement(g Group, leader string, priority Priority, now ti
 
 	// A drained node would give the shard straight back, and another slow one would lose it again.
 	voters := g.voterIDs()
+	isUnusable := func(id string) bool { return d.isUnusable(id, d.quorumWait(id, voters, now), now) }
 	faster, _ := d.latest.compare(leader, voters)
-	if d.unusable(leader, voters, now) != "" {
+	if isUnusable(leader) {
 		faster = voters
 	}
 	candidates := slices.DeleteFunc(fit, func(m Member) bool {
 		evenFaster, _ := d.latest.compare(m.ID, voters)
 		drained := priority.excludes(m.ID) && !priority.excludes(leader)
-		return !slices.Contains(faster, m.ID) || len(evenFaster) > 0 || d.unusable(m.ID, voters, now) != "" || drained
+		return !slices.Contains(faster, m.ID) || len(evenFaster) > 0 || isUnusable(m.ID) || drained
 	})
 	if len(candidates) == 0 {
 		return "", false

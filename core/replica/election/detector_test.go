@@ -37,6 +37,7 @@ type simulation struct {
 	inFlight  map[[2]string][]response // by prober and peer; they arrive in order, as with TCP
 
 	waitingSince map[[2]string]time.Time // by sender and target
+	load         int                     // bytes of each write
 	leaderFault  fault                   // replaces the fault of whichever node leads, unless it is zero
 
 	leader string
@@ -77,10 +78,13 @@ func (s *simulation) run(duration time.Duration, faults faults) {
 	s.faults = faults
 	voters := s.group.voterIDs()
 	for range duration / simulationStep {
-		if s.leaderFault != (fault{}) {
-			s.faults = map[string]fault{s.leader: s.leaderFault}
-		}
 		s.now = s.now.Add(simulationStep)
+		if s.leaderFault != (fault{}) {
+			// A leader with full links still responds now and then.
+			current := s.leaderFault
+			current.unusable = current.unusable && !s.isDue(8*time.Second)
+			s.faults = map[string]fault{s.leader: current}
+		}
 		for _, id := range voters {
 			s.probe(id, without(voters, id))
 			if s.isDue(500 * ms) {
@@ -155,7 +159,7 @@ func (s *simulation) waits(id string, peers []string) map[string]time.Duration {
 
 func (s *simulation) decide(id string, voters []string) {
 	detector := s.detectors[id]
-	detector.RecordWrite(2*ms+s.faults[id].write, s.now)
+	detector.RecordWrite(s.load, 2*ms+s.faults[id].write, s.now)
 	detector.RecordWaits(s.waits(id, without(voters, id)), s.now)
 	detector.RecordLeaders(map[uint32]string{1: s.leader}, s.now)
 	s.reports[id] = new(detector.Evaluate([][]string{voters}, s.faults[id].unfit, s.now))
@@ -416,7 +420,8 @@ func TestLeadersStayIfSlownessFollowsThem(t *testing.T) {
 		s := simulate("a b c", seed)
 		s.run(15*time.Second, nil)
 
-		s.leaderFault = fault{cpuWait: 500 * ms}
+		s.load = heavyBytes
+		s.leaderFault = []fault{{cpuWait: 500 * ms}, {unusable: true}}[seed%2]
 		s.run(5*time.Minute, nil)
 
 		if s.moves != 1 {
@@ -431,24 +436,28 @@ func TestLeadersStayIfSlownessFollowsThem(t *testing.T) {
 			}
 		}
 
+		s.load = 0
 		s.leaderFault = fault{}
-		if got := s.timeToReturn(); got > 45*time.Second {
-			t.Errorf("seed %d: after the load, the leader returned after %s, want about 30s", seed, got)
+		if got := s.timeToReturn(); got > time.Minute {
+			t.Errorf("seed %d: after the load, the leader returned after %s, want within a minute", seed, got)
 		}
 	}
 }
 
 func TestSecondFaultIsNotPutDownToLoad(t *testing.T) {
 	for name, tc := range map[string]struct {
+		load   int
 		first  time.Duration
 		second fault
 	}{
-		"later":          {first: 30 * time.Second, second: lossyNode},
-		"of the disk":    {first: 8 * time.Second, second: slowDiskNode},
-		"of all its use": {first: 8 * time.Second, second: fault{unusable: true}},
+		"without load":   {first: 8 * time.Second, second: lossyNode},
+		"later":          {load: heavyBytes, first: 30 * time.Second, second: lossyNode},
+		"of the disk":    {load: heavyBytes, first: 8 * time.Second, second: slowDiskNode},
+		"of all its use": {load: heavyBytes, first: 8 * time.Second, second: fault{unusable: true}},
 	} {
 		s := simulate("a b c", 1)
 		s.run(15*time.Second, nil)
+		s.load = tc.load
 		s.run(tc.first, faults{"a": lossyNode})
 		successor := s.leader
 

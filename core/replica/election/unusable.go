@@ -41,6 +41,16 @@ func (d *Detector) Doubted(now time.Time) (ids []string) {
 	return ids
 }
 
+// isAwaited reports whether any voter is waiting for a node.
+func (d *Detector) isAwaited(id string, now time.Time) bool {
+	for witness := range d.nodes {
+		if d.waitsOf(witness, now)[id] > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // waitsOf returns the waits that a node has reported, if they count. A leader cannot commit while its followers' disks hang,
 // so an unfit node may itself be the cause.
 func (d *Detector) waitsOf(witness string, now time.Time) map[string]time.Duration {
@@ -51,10 +61,10 @@ func (d *Detector) waitsOf(witness string, now time.Time) map[string]time.Durati
 	return node.report.Waits
 }
 
-// unusable returns a cause if a quorum of the voters cannot use a node, or else "".
-func (d *Detector) unusable(id string, voters []string, now time.Time) (cause string) {
+// quorumWait returns for how long a quorum of the voters has been waiting for a node, or 0 if that is less than WaitLimit.
+func (d *Detector) quorumWait(id string, voters []string, now time.Time) time.Duration {
 	if !slices.Contains(voters, id) {
-		return ""
+		return 0
 	}
 
 	var waits []time.Duration
@@ -65,11 +75,25 @@ func (d *Detector) unusable(id string, voters []string, now time.Time) (cause st
 		}
 	}
 
-	if len(waits) <= len(voters)/2 {
-		return ""
+	quorum := len(voters)/2 + 1
+	if len(waits) < quorum {
+		return 0
 	}
+	slices.Sort(waits)
+	return waits[len(waits)-quorum]
+}
+
+// isUnusable reports whether a result of quorumWait is too long.
+func (d *Detector) isUnusable(id string, wait time.Duration, now time.Time) bool {
+	if d.mayBeBusy(id, now) {
+		return wait >= busyWaits*WaitLimit(d.beat)
+	}
+	return wait > 0
+}
+
+func describeWait(wait time.Duration) string {
 	return fmt.Sprintf("the other core nodes cannot use it: their requests have had no response for %s. "+
-		"Its links may drop large packets or new connections", slices.Min(waits).Round(time.Second))
+		"Its links may be full, or drop large packets or new connections", wait.Round(time.Second))
 }
 
 // hasMissedRestart reports whether a witness speaks of another incarnation of a node than the one that this node knows.

@@ -8,10 +8,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// explainOverload adds the load, and who sends most of it, to the items about overloaded leaders. Core sees only bytes, so
-// both come from the edges' reports.
-func (l *list) explainOverload(st *rpc.ClusterStatusResponse) {
-	if !slices.ContainsFunc(*l, func(item Item) bool { return item.Kind == CoreOverloaded }) {
+// notableLoad is the rate of bytes from which the load may be why acknowledgements are slow.
+const notableLoad = 64 << 10
+
+// explainOverload adds the load, and who sends most of it, to the item about an overloaded leader, or else to the first about slow
+// acknowledgements. Core sees only bytes, so both come from the edges' reports.
+func (l list) explainOverload(st *rpc.ClusterStatusResponse) {
+	explained := slices.IndexFunc(l, func(item Item) bool { return item.Kind == CoreOverloaded })
+	if explained < 0 {
+		explained = slices.IndexFunc(l, func(item Item) bool { return item.Kind == AcknowledgementsSlow })
+	}
+	if explained < 0 {
 		return
 	}
 
@@ -36,15 +43,10 @@ func (l *list) explainOverload(st *rpc.ClusterStatusResponse) {
 			largestEdge = edge.GetName()
 		}
 	}
-	if largest == nil {
+	if largest == nil || total < notableLoad && l[explained].Kind != CoreOverloaded {
 		return
 	}
 
-	load := fmt.Sprintf(". Messages come to %s a second; the largest sender is %q on edge %s, with %s a second",
+	l[explained].Cause += fmt.Sprintf(". Messages come to %s a second; the largest sender is %q on edge %s, with %s a second",
 		human.Size(total), largest.GetLargestSender(), largestEdge, human.Size(largest.GetLargestSenderBytesPerS()))
-	for i, item := range *l {
-		if item.Kind == CoreOverloaded {
-			(*l)[i].Cause += load
-		}
-	}
 }

@@ -90,7 +90,6 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	st = survey.WithRelayed(st)
 	l.addNodes(st, badLinks)
 	l.blameSlowNodes(st)
-	l.explainOverload(st)
 	l.confirmAddresses(st)
 	if st.GetState().GetCluster() != "" {
 		l.excuseFollowers(st)
@@ -128,7 +127,9 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Cause, b.Cause))
 	})
 	causes := slices.Compact(l) // several nodes may have the same report
-	return slices.Insert(causes, 0, symptoms(experience.OfRegions(st))...)
+	all := slices.Insert(causes, 0, symptoms(experience.OfRegions(st))...)
+	all.explainOverload(st)
+	return all
 }
 
 type list []Item
