@@ -19,15 +19,18 @@ import (
 )
 
 func TestRolesCoverEveryMethod(t *testing.T) {
-	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc, rpc.Activity_ServiceDesc} {
+	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc, rpc.Activity_ServiceDesc, rpc.Drills_ServiceDesc} {
 		for _, m := range d.Methods {
 			if method := "/" + d.ServiceName + "/" + m.MethodName; len(allowed[method]) == 0 {
 				t.Errorf("no role may call %s", method)
 			}
 		}
 	}
+
+	// Besides its own service, an edge may only send its reports, and ask whether a drill goes on.
+	forEdges := []string{rpc.Activity_Report_FullMethodName, rpc.Activity_ReportProblems_FullMethodName, rpc.Drills_Check_FullMethodName}
 	for m, roles := range allowed {
-		if slices.Contains(roles, pki.Edge) && !strings.HasPrefix(m, "/barrage.rpc.v1.Core/") && m != rpc.Activity_Report_FullMethodName && m != rpc.Activity_ReportProblems_FullMethodName {
+		if slices.Contains(roles, pki.Edge) && !strings.HasPrefix(m, "/barrage.rpc.v1.Core/") && !slices.Contains(forEdges, m) {
 			t.Errorf("an edge may call %s", m)
 		}
 	}

@@ -87,7 +87,7 @@ func TestStatusTellsBadLinkFromDeadNode(t *testing.T) {
 					return nil
 				})
 			}
-			const link = "the link between the core nodes core-eu (eu) and core-ap (ap) is slow or cut"
+			const link = "the link between the core nodes core-ap (ap) and core-eu (eu) is slow or cut"
 			shows(statuscmd.Command(), nil, link, "3 of 3 reachable", "perhaps no further loss")
 			shows(corecmd.Command(), []string{"status"}, link, "control/core-ap")
 		})
