@@ -159,7 +159,11 @@ func openListeners(ctx context.Context, cfg Config, opts Options, m *overload.Ma
 		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
 		Rejected: func(reason string, r *http.Request) {
 			logRejection(reason, r)
-			meter.HandshakeRefused(net.TCPAddrFromAddrPort(proxies.Client(r)), reason)
+
+			// A scanner that requests the path is neither a page nor an SDK.
+			if r.Header.Get("Origin") != "" || r.Header.Get("Sec-WebSocket-Protocol") != "" {
+				meter.HandshakeRefused(net.TCPAddrFromAddrPort(proxies.Client(r)), reason)
+			}
 		},
 		TLSAbandoned: func(client net.Addr) { meter.HandshakeRefused(client, "tls") },
 		Close:        l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),

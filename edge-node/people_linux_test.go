@@ -75,8 +75,14 @@ func TestRefusedPeopleAreCounted(t *testing.T) {
 			c := dialURL(v.t, endpoints(v.edge, "tcp")[0], transport.DialOptions{})
 			c.send(connect(v.sign(v.name, time.Hour, token.Grant{Pattern: "*", Verbs: token.ServerVerbs()})))
 		}},
-		"no rights in the room": {want: experience.LockedOut, visit: func(v visitor) {
-			v.connect(token.Grant{Pattern: "other", Role: protocol.RoleMember}).call(joining("lobby"))
+		"no rights in one of two rooms": {want: experience.LockedOut, visit: func(v visitor) {
+			c := v.connect(token.Grant{Pattern: "other", Role: protocol.RoleMember})
+			c.call(joining("lobby"))
+			c.join("other")
+		}},
+		"one back end with another key": {want: experience.LockedOut, visit: func(v visitor) {
+			v.sign, _ = signer(v.t)
+			v.post("shop", token.Grant{Pattern: "*", Verbs: token.ServerVerbs()}, `{"text":"sold"}`)
 		}},
 		"a forged token": {want: experience.LockedOut, visit: func(v visitor) {
 			v.get("/v1/rooms/lobby/events", http.Header{"Authorization": {"Bearer " + v.sign(v.name, time.Hour, member) + "x"}})

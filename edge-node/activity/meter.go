@@ -68,8 +68,8 @@ func (m *Meter) ConnectRefused(person Person, refusal *protocol.Error) {
 	}
 }
 
-// TokenRefused is ConnectRefused for a verifier's error.
-func (m *Meter) TokenRefused(address net.Addr, err error) {
+// TokenRefused is ConnectRefused for a verifier's error. fromBackEnds says that the address is one from which back ends call.
+func (m *Meter) TokenRefused(address net.Addr, fromBackEnds bool, err error) {
 	if m == nil {
 		return
 	}
@@ -77,7 +77,7 @@ func (m *Meter) TokenRefused(address net.Addr, err error) {
 	if refusal, hasCode := errors.AsType[*protocol.Error](err); hasCode {
 		m.EntryFailed(refusal.Code)
 	}
-	m.connecting.tokenRefused(address, err)
+	m.connecting.tokenRefused(address, fromBackEnds, err)
 }
 
 // TokenRevoked counts a connect with a token that a moderator or the application has revoked.
@@ -96,17 +96,17 @@ func (m *Meter) RequestAuthenticated(caller Person) {
 }
 
 // Joined counts a join that has succeeded.
-func (m *Meter) Joined(user Person) {
+func (m *Meter) Joined(user Person, room string) {
 	if m != nil {
-		m.joining.succeeded(user)
+		m.joining.ended(user, room, nil)
 	}
 }
 
 // JoinRefused counts a join that has not.
-func (m *Meter) JoinRefused(user Person, refusal *protocol.Error) {
+func (m *Meter) JoinRefused(user Person, room string, refusal *protocol.Error) {
 	if m != nil && !user.isNobody() {
 		m.EntryFailed(refusal.Code)
-		m.joining.refused(user, refusal)
+		m.joining.ended(user, room, refusal)
 	}
 }
 

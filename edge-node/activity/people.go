@@ -2,6 +2,7 @@ package activity
 
 import (
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"net"
 	"sync"
@@ -21,6 +22,7 @@ var hashSeed = maphash.MakeSeed()
 type Person struct {
 	kind experience.Kind
 	hash uint64
+	name string // of a back end, which an operator has to find
 }
 
 // PersonOf returns the user or the back end that a token names, or nobody for a canary.
@@ -34,6 +36,7 @@ func personNamed(user string, isBackEnd bool) Person {
 	person := Person{kind: experience.User, hash: maphash.String(hashSeed, user)}
 	if isBackEnd {
 		person.kind = experience.BackEnd
+		person.name = user
 	}
 	return person
 }
@@ -57,24 +60,39 @@ func (s *step) observe(person Person, attempt experience.Attempt) {
 	}
 	attempt.Kind = person.kind
 	attempt.Person = person.hash
+	if person.name != "" && attempt.Refusal != "" {
+		attempt.Refusal += fmt.Sprintf(", for %.40q", person.name)
+	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.people.Observe(attempt, sinceStart())
 }
 
-func (s *step) succeeded(person Person) {
-	s.observe(person, experience.Attempt{Outcome: experience.Succeeded})
-}
+func (s *step) succeeded(person Person) { s.ended(person, "", nil) }
 
-func (s *step) refused(person Person, refusal *protocol.Error) {
-	if outcome, isTry := experience.OutcomeOf(refusal); isTry {
-		s.observe(person, experience.Attempt{Outcome: outcome, Refusal: refusal.Code.Name()})
+func (s *step) refused(person Person, refusal *protocol.Error) { s.ended(person, "", refusal) }
+
+// ended counts an attempt, which has succeeded if refusal is nil. room is set for a join.
+func (s *step) ended(person Person, room string, refusal *protocol.Error) {
+	attempt := experience.Attempt{Outcome: experience.Succeeded}
+	if room != "" {
+		attempt.Room = maphash.String(hashSeed, room)
 	}
+
+	if refusal != nil {
+		var isTry bool
+		if attempt.Outcome, isTry = experience.OutcomeOf(refusal); !isTry {
+			return
+		}
+		attempt.Refusal = refusal.Code.Name()
+	}
+	s.observe(person, attempt)
 }
 
 // tokenRefused counts an error of a verifier. A token with a valid signature names a real person, whatever else is wrong with it.
-func (s *step) tokenRefused(address net.Addr, err error) {
+// A token that only claims to be a back end's is believed if it comes from where back ends are.
+func (s *step) tokenRefused(address net.Addr, fromBackEnds bool, err error) {
 	refusal, isKnown := errors.AsType[*auth.Refusal](err)
 	if !isKnown {
 		s.observe(PersonAt(address), experience.Attempt{Outcome: experience.Refused, Refusal: protocol.CloseUnauthenticated.Name()})
@@ -83,7 +101,11 @@ func (s *step) tokenRefused(address net.Addr, err error) {
 
 	attempt := experience.Attempt{Refusal: "token " + refusal.Reason}
 	attempt.Outcome, _ = experience.OutcomeOf(refusal.Err)
-	if refusal.Holder == "" {
+	switch {
+	case refusal.Holder == "" && refusal.Service && fromBackEnds:
+		s.observe(personNamed(limit.AddressKey(address), true), attempt)
+		return
+	case refusal.Holder == "":
 		s.observe(PersonAt(address), attempt)
 		return
 	}

@@ -103,12 +103,8 @@ func (s *SenderMeter) Refused(refusal *protocol.Error) {
 
 // SpokeFor counts the outcome for a user in whose name a back end has published. refusal is nil if the message was accepted.
 func (s *SenderMeter) SpokeFor(user string, refusal *protocol.Error) {
-	switch {
-	case s == nil:
-	case refusal == nil:
-		s.meter.speaking.succeeded(personNamed(user, false))
-	default:
-		s.meter.speaking.refused(personNamed(user, false), refusal)
+	if s != nil {
+		s.meter.speaking.ended(personNamed(user, false), "", refusal)
 	}
 }
 

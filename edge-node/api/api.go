@@ -181,7 +181,7 @@ func (a *API) authenticate(r *http.Request) (*auth.Claims, error) {
 	claims, err := a.verifier.VerifyRequest(r.Context(), strings.TrimSpace(raw))
 	if err != nil {
 		peer, _ := netip.ParseAddrPort(r.RemoteAddr) // if that fails, all such callers count as one
-		a.meter.TokenRefused(net.TCPAddrFromAddrPort(peer), err)
+		a.meter.TokenRefused(net.TCPAddrFromAddrPort(peer), sharedport.FromBackEnds(r), err)
 		return nil, auth.Reply(err)
 	}
 	if err := a.revoked.Check(claims); err != nil {

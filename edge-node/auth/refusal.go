@@ -2,6 +2,8 @@ package auth
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -11,12 +13,12 @@ import (
 
 // A Refusal is the error for a token. Its other fields say who was refused, for the measure of service.
 type Refusal struct {
-	Err    *protocol.Error // with a close code
-	Reason string          // as in barrage_auth_refused_total
+	Err     *protocol.Error // with a close code
+	Reason  string          // as in barrage_auth_refused_total
+	Service bool            // the token says that it is a back end's, with or without a valid signature
 
 	// These are set if the token's signature is valid.
-	Holder  string // its user, or the token itself if it names none; it must not be logged
-	Service bool
+	Holder  string    // its user, or a hash of the token if it names none
 	Expires time.Time // zero: never
 }
 
@@ -36,9 +38,14 @@ func (v *Verifier) refusal(r *verify.Refusal, raw string) *Refusal {
 	}
 	refusal := &Refusal{Err: &protocol.Error{Code: code, Message: r.Message, RetryAfter: r.RetryAfter.Milliseconds()}, Reason: r.Reason}
 
+	if claims := cmp.Or(r.Signed, r.Claimed); claims != nil {
+		refusal.Service = claims.Service || token.ForServers(claims.Rooms)
+	}
 	if signed := r.Signed; signed != nil {
-		refusal.Holder = cmp.Or(signed.Subject, raw)
-		refusal.Service = signed.Service || token.ForServers(signed.Rooms)
+		refusal.Holder = signed.Subject
+		if signed.Subject == "" {
+			refusal.Holder = fmt.Sprintf("%.8x", sha256.Sum256([]byte(raw)))
+		}
 		if signed.ExpiresAt != nil {
 			refusal.Expires = signed.ExpiresAt.Time
 		}

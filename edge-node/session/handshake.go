@@ -36,7 +36,8 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	lastResume := parseResume(c.GetResume())
 	claims, err := s.verify(c.GetToken(), lastResume.user)
 	if err != nil {
-		s.srv.Meter.TokenRefused(address, err)
+		const fromBackEnds = false
+		s.srv.Meter.TokenRefused(address, fromBackEnds, err)
 		s.end(closeErrorOf(err))
 		return
 	}

@@ -21,7 +21,7 @@ func (s *Session) join(id uint64, j *wire.Join) {
 	room := j.GetRoom()
 	entry, err := s.srv.Rooms.MayJoin(s, room)
 	if err != nil {
-		s.refuseJoin(id, err)
+		s.refuseJoin(id, room, err)
 		return
 	}
 
@@ -248,7 +248,7 @@ func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) 
 
 	s.pushLarge(out)
 	s.rooms[i].joined = true
-	s.srv.Meter.Joined(activity.PersonOf(s.claims))
+	s.srv.Meter.Joined(activity.PersonOf(s.claims), s.rooms[i].room)
 	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter heartbeat interval
 	s.awaitingActivation = append(s.awaitingActivation, m)
 	s.flush()
@@ -259,22 +259,24 @@ func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) 
 func (s *Session) JoinFailed(m *hub.Member, err *protocol.Error) {
 	defer s.recoverPanic()
 	answered := false
+	room := ""
 	s.mu.Lock()
 	if i := s.memberIndex(m); i >= 0 {
+		room = s.rooms[i].room
 		answered = s.rooms[i].cancelled
 		s.removeRoom(i)
 	}
 	s.mu.Unlock()
 
 	if !answered {
-		s.refuseJoin(m.Join.ID, err)
+		s.refuseJoin(m.Join.ID, room, err)
 	}
 }
 
 // refuseJoin refuses a valid join, and counts that a user did not get in.
-func (s *Session) refuseJoin(id uint64, err *protocol.Error) {
+func (s *Session) refuseJoin(id uint64, room string, err *protocol.Error) {
 	if err != errBackedUp { // the client's own connection is too slow
-		s.srv.Meter.JoinRefused(activity.PersonOf(s.Claims()), err)
+		s.srv.Meter.JoinRefused(activity.PersonOf(s.Claims()), room, err)
 	}
 	s.refuse(id, err)
 }

@@ -146,6 +146,12 @@ func Authenticated(w http.ResponseWriter, r *http.Request, service bool) {
 	}
 }
 
+// FromBackEnds reports whether a request has come to the server API's own port, or from an address that back ends have used.
+func FromBackEnds(r *http.Request) bool {
+	c, shared := r.Context().Value(connKey{}).(*conn)
+	return !shared || c.port.backEnds.has(c.RemoteAddr())
+}
+
 // Listener returns ln for the server. It belongs above TLS, if there is any.
 func (p *Port) Listener(ln net.Listener) net.Listener { return listener{ln, p} }
 

@@ -117,6 +117,9 @@ func StartDrill(ctx context.Context, core rpc.OperatorClient, d Drill) (id uint6
 		return 0, err
 	}
 	res, err := core.StartDrill(ctx, &rpc.PutDrill{Drill: d.wire()})
+	if protocol.Code(res.GetCode()) == protocol.EpochChanged { // the last drill has not reached its planned end
+		return 0, conflictf(DrillRunning, "%s", res.GetMessage())
+	}
 	return res.GetDrill(), callError(res, err)
 }
 

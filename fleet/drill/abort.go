@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -32,6 +35,9 @@ but --server must name a core node that the drill has not taken off the network.
 
 func abort(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	state, err := service.AbortDrill(ctx, c.Core)
+	if status.Code(err) == codes.DeadlineExceeded {
+		return errors.New("the core node does not respond, perhaps because the drill has taken it off the network; name another one with --server")
+	}
 	if err != nil {
 		return err
 	}

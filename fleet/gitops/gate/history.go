@@ -147,7 +147,9 @@ func (e *edge) symptoms(now time.Time) (symptoms []experience.Symptom) {
 		return e.last.Service.Symptoms
 	}
 
-	verdict := e.judge.Observe(experience.Sample{At: now, Counts: e.last.Counts, Users: int(e.last.Connections), Stalled: e.last.Disconnected})
+	// The connections that such an edge has sent away may all have been the canary's.
+	stalled := e.last.Disconnected && e.last.Connections > 0
+	verdict := e.judge.Observe(experience.Sample{At: now, Counts: e.last.Counts, Users: int(e.last.Connections), Stalled: stalled})
 	for _, name := range verdict.GetSymptoms() {
 		symptoms = append(symptoms, experience.Symptom(name))
 	}

@@ -13,7 +13,7 @@ const (
 	Succeeded Outcome = iota
 	Refused           // for any reason but the following, although it may look like the client's fault
 	Failed            // through the service's fault
-	Limited           // by a rate limit or a word list
+	Limited           // by a rate limit, a word list or the site's own check
 	Expired           // its token has expired, so it should come back with a new one
 	Moderated         // a moderator has chosen this, so the person no longer counts
 )
@@ -44,6 +44,9 @@ func OutcomeOf(refusal *protocol.Error) (_ Outcome, isTry bool) {
 	default:
 		if IsShed(code) {
 			return Failed, true
+		}
+		if refusal.Rule != "" { // the site has given its reason, such as a missing ticket
+			return Limited, true
 		}
 		return Refused, true
 	}

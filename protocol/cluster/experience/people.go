@@ -42,6 +42,7 @@ const (
 type Attempt struct {
 	Kind    Kind
 	Person  uint64 // a uniform hash of its name or address
+	Room    uint64 // a hash of the room that it tries to join
 	Outcome Outcome
 	Refusal string // what it was told, such as "audience"
 
@@ -94,7 +95,12 @@ func (p *People) Count(connected int, now time.Duration) Census {
 	var census Census
 	for i, window := range peopleWindows {
 		count := p.countWindow(window, connected, now)
-		tooMany := count.isTooMany() && !p.hasRecovered(count, now)
+		tooMany := count.isTooMany()
+		if tooMany && p.hasRecovered(count, now) {
+			p.forgetFailures()
+			tooMany = false
+		}
+
 		if i == 0 || tooMany {
 			census = count.census(tooMany)
 		}
@@ -107,7 +113,7 @@ func (p *People) Count(connected int, now time.Duration) Census {
 		if !census.TooMany && backEnd.keepsFailing(now) {
 			census.TooMany = true
 			census.ByService = backEnd.outcome == Failed
-			census.Refusal = backEnd.refusal + ", to a back end"
+			census.Refusal = backEnd.refusal
 		}
 	}
 
@@ -118,7 +124,8 @@ func (p *People) Count(connected int, now time.Duration) Census {
 // countWindow counts the people whose last try is within a window.
 func (p *People) countWindow(window time.Duration, connected int, now time.Duration) windowCount {
 	var count windowCount
-	var limited, doubtful failures
+	var limited, persistent failures
+	var expired expiredTokens
 
 	for kind := range numKinds {
 		weight := p.rosters[kind].weight()
@@ -134,16 +141,26 @@ func (p *People) countWindow(window time.Duration, connected int, now time.Durat
 				count.failures.add(person, weight)
 			case failedIfMost:
 				limited.add(person, weight)
-			case failedIfOutnumbering:
-				doubtful.add(person, weight)
+			case tokenExpired:
+				expired.add(person, weight, now)
+			case persistentStranger:
+				persistent.add(person, weight)
 			case undecided:
 			}
 		}
 	}
 
-	if doubtful.people > connected {
-		count.failures.merge(doubtful)
+	if expired.keepComing() {
+		limited.merge(expired.all)
+	} else {
+		persistent.merge(expired.waiting)
 	}
+
+	// A few bots and tabs fail all day. That matters only if they outnumber the connected users.
+	if persistent.people > connected {
+		count.failures.merge(persistent)
+	}
+
 	count.tried += count.failures.people + limited.people
 	if 2*limited.people > count.tried {
 		count.failures.merge(limited)
@@ -169,6 +186,17 @@ func (p *People) hasRecovered(count windowCount, now time.Duration) bool {
 	// If one in five fails, twelve successes in a row are unlikely. If all fail, one success is.
 	servedBefore := count.tried - count.failures.people - servedSince
 	return servedSince > 0 && servedSince*count.failures.people >= 3*servedBefore
+}
+
+// forgetFailures keeps the people of a fault that is over from counting again with the next one who fails.
+func (p *People) forgetFailures() {
+	for kind := range numKinds {
+		for _, person := range p.rosters[kind].people {
+			if person.outcome != Succeeded {
+				person.lastTry = longAgo
+			}
+		}
+	}
 }
 
 func (p *People) countTroubled(now time.Duration) (troubled uint32) {

@@ -104,6 +104,19 @@ var (
 	blocked       = Attempt{Outcome: Limited, Refusal: "blocked"}
 )
 
+// joinsBoth is a new user each second, who joins two rooms. Room 1 is refused.
+func joinsBoth(rooms ...uint64) actor {
+	return func(s *site) {
+		user := s.random.Uint64()
+		for _, room := range rooms {
+			attempt := map[uint64]Attempt{1: wrongAudience}[room]
+			attempt.Person = user
+			attempt.Room = room
+			s.try(attempt)
+		}
+	}
+}
+
 func TestFaultsAreListedWithinAMinute(t *testing.T) {
 	wrongClock := func(s *site, _ int) Attempt { return expiredToken(s.now-time.Hour, s.now) }
 	backEnd := Attempt{Kind: BackEnd, Outcome: Refused, Refusal: "forbidden"}
@@ -121,9 +134,18 @@ func TestFaultsAreListedWithinAMinute(t *testing.T) {
 		"the same users again and again": {[]actor{repeaters(1, 6, 10*time.Second, always(wrongAudience))}, "audience"},
 		"the issuer's clock is wrong":    {[]actor{welcome(0.3), repeaters(1, 10, 4*time.Second, wrongClock)}, "expired"},
 		"every token has expired":        {[]actor{visitors(3, 1, expiredToken(-time.Hour, 0))}, "expired"},
-		"no token is renewed":            {[]actor{repeaters(1, 30, 4*time.Second, cachedToken(10*time.Minute))}, "expired"},
-		"a word list blocks everything":  {[]actor{visitors(3, 1, blocked)}, "blocked"},
-		"one back end":                   {[]actor{welcome(10), repeaters(1, 1, 10*time.Second, always(backEnd))}, "forbidden, to a back end"},
+		"a cache hands out old tokens":   {[]actor{func(s *site) { s.connected = 1000 }, visitors(2, 1, expiredToken(-2*time.Minute, 0))}, "expired"},
+		"all show the same old token twice": {[]actor{func(s *site) {
+			attempt := expiredToken(0, time.Hour)
+			attempt.Person = s.random.Uint64()
+			s.try(attempt)
+			s.try(attempt)
+		}}, "expired"},
+		"one of two rooms":              {[]actor{joinsBoth(1, 2)}, "audience"},
+		"the other of them":             {[]actor{joinsBoth(2, 1)}, "audience"},
+		"no token is renewed":           {[]actor{repeaters(1, 30, 4*time.Second, cachedToken(10*time.Minute))}, "expired"},
+		"a word list blocks everything": {[]actor{visitors(3, 1, blocked)}, "blocked"},
+		"one back end":                  {[]actor{welcome(10), repeaters(1, 1, 10*time.Second, always(backEnd))}, "forbidden"},
 	} {
 		for before, rate := range map[string]float64{"quiet": 0, "steady": 1, "busy": 20} {
 			s := newSite(1, 20)
@@ -162,6 +184,21 @@ func TestLockoutLastsUntilPeopleGetIn(t *testing.T) {
 		if s.census.TooMany {
 			t.Errorf("%s: got %+v, 40 s after the repair", name, s.census)
 		}
+	}
+}
+
+func TestRepairedFaultDoesNotReturnWithOneUser(t *testing.T) {
+	s := newSite(1, 20)
+	fault := visitors(1, 1, wrongAudience)
+	repaired := welcome(1)
+	for second := range 75 {
+		s.tick(map[bool]actor{true: fault, false: repaired}[second < 10])
+	}
+
+	s.tick(fault)
+
+	if _, alarm := s.run(time.Minute, repaired); alarm {
+		t.Errorf("got an alarm: %+v", s.census)
 	}
 }
 
@@ -296,13 +333,14 @@ func TestOnlyAModeratorsChoiceIsExempt(t *testing.T) {
 
 	for refusal, want := range map[*protocol.Error]Outcome{
 		mute("spam"): Moderated,
-		mute(rights.MuteByModerators.GetReason()):  Moderated,
-		mute(rights.MuteByRole.GetReason()):        Refused,
-		{Code: protocol.Forbidden}:                 Refused,
-		{Code: protocol.Blocked, Rule: "capitals"}: Moderated,
-		{Code: protocol.Blocked}:                   Limited,
-		{Code: protocol.Timeout}:                   Failed,
-		{Code: 199}:                                Refused, // a code of the future
+		mute(rights.MuteByModerators.GetReason()):     Moderated,
+		mute(rights.MuteByRole.GetReason()):           Refused,
+		{Code: protocol.Forbidden}:                    Refused,
+		{Code: protocol.Blocked, Rule: "capitals"}:    Moderated,
+		{Code: protocol.Blocked}:                      Limited,
+		{Code: protocol.Forbidden, Rule: "admission"}: Limited,
+		{Code: protocol.Timeout}:                      Failed,
+		{Code: 199}:                                   Refused, // a code of the future
 	} {
 		if got, isTry := OutcomeOf(refusal); got != want || !isTry {
 			t.Errorf("%+v: got the outcome %d, want %d", refusal, got, want)

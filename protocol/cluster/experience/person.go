@@ -5,13 +5,10 @@ import "time"
 const (
 	// retryGrace is how long a client gets to succeed with a retry, a new token or after an election.
 	retryGrace = 5 * time.Second
-	// servedLasts is for how long a success excuses refusals. A user who floods, or has a second tab or room, is served.
+	// servedLasts is for how long a success excuses refusals. A user who floods, or has a second tab, is served.
 	servedLasts = 10 * time.Second
-
-	// tabGrace is how long it may take a forgotten tab to show its expired token again: the SDKs' longest backoff.
-	tabGrace = 30 * time.Second
-	// abandonedAfter is the age from which nobody waits behind an expired token that is shown again and again.
-	abandonedAfter = 5 * time.Minute
+	// otherRoomAfter is how long after a refusal a user is taken to be content with another room.
+	otherRoomAfter = time.Minute
 
 	// strangerWindow is for how long addresses and expired tokens count. Over a longer time, the Internet's noise adds up.
 	strangerWindow = time.Minute
@@ -24,6 +21,7 @@ const (
 type person struct {
 	outcome      Outcome // of the last try that counts
 	refusal      string
+	room         uint64
 	failures     uint32 // since the last success
 	failingSince time.Duration
 
@@ -34,6 +32,7 @@ type person struct {
 
 	tokenExpiry int64         // the latest of its expired tokens; 0: it has shown none
 	tokenAge    time.Duration // of the last one, when it was shown
+	abandoned   bool          // it has shown an old token again
 }
 
 func newPerson() *person { return &person{lastTry: longAgo, lastSuccess: longAgo, lastFailed: longAgo} }
@@ -51,12 +50,16 @@ func (p *person) observe(attempt Attempt, now time.Duration) {
 		}
 	}
 
+	// A page may join several rooms. Getting into the lobby does not make up for the show.
+	isSameRoom := attempt.Room == p.room
 	switch {
+	case attempt.Outcome == Succeeded && p.failures > 0 && !isSameRoom && now-p.lastTry < otherRoomAfter:
+		return
 	case attempt.Outcome == Succeeded:
 		p.lastSuccess = now
 		p.failures = 0
 		p.tokenAge = longAgo // its next expired token is a first one again
-	case now-p.lastSuccess < servedLasts:
+	case isSameRoom && p.failures == 0 && now-p.lastSuccess < servedLasts:
 		return
 	default:
 		if p.failures == 0 {
@@ -67,36 +70,8 @@ func (p *person) observe(attempt Attempt, now time.Duration) {
 
 	p.outcome = attempt.Outcome
 	p.refusal = attempt.Refusal
+	p.room = attempt.Room
 	p.lastTry = now
-}
-
-// observeExpired decides what an expired token means. That refusal is how a client is asked for a new token, which it may take to
-// another edge. So a user has certainly failed only if the new token has expired too, as it has if the issuer's clock is wrong.
-func (p *person) observeExpired(attempt Attempt) (_ Outcome, isNewTry bool) {
-	if attempt.Kind == BackEnd { // it signs its own
-		return Refused, true
-	}
-
-	previousAge := p.tokenAge
-	p.tokenAge = attempt.TokenAge
-
-	// A tab that keeps showing the same token is not a person who keeps trying.
-	if attempt.TokenExpiry <= p.tokenExpiry {
-		if p.outcome != Succeeded && attempt.TokenAge >= abandonedAfter {
-			p.lastTry = longAgo
-		}
-		return Expired, false
-	}
-
-	// Tokens that are issued expired are all equally old. Those of a user's several tabs are not.
-	isReissued := p.tokenExpiry != 0 && (attempt.TokenAge-previousAge).Abs() < retryGrace
-	p.tokenExpiry = attempt.TokenExpiry
-	if isReissued {
-		return Refused, true
-	}
-
-	p.failures = 0 // the wait for a new token begins now
-	return Expired, true
 }
 
 // Evidence says how a person counts.
@@ -106,10 +81,9 @@ const (
 	undecided evidence = iota
 	served
 	failed
-	// failedIfMost is for limits and word lists. They exist to refuse some people, but not most.
-	failedIfMost
-	// failedIfOutnumbering is for what a few bots and forgotten tabs do all day. It counts if such people outnumber the connected users.
-	failedIfOutnumbering
+	failedIfMost // limits and word lists exist to refuse some people, but not most
+	tokenExpired
+	persistentStranger // an address that has been failing for long
 )
 
 func (p *person) evidence(kind Kind, window, now time.Duration) evidence {
@@ -119,10 +93,14 @@ func (p *person) evidence(kind Kind, window, now time.Duration) evidence {
 	switch {
 	case p.outcome == Succeeded:
 		return served
-	case waited < retryGrace, p.outcome == Expired && waited < tabGrace, isStranger && window > strangerWindow:
+	case isStranger && window > strangerWindow:
 		return undecided
-	case p.outcome == Expired, kind == Address && waited >= strangerWindow:
-		return failedIfOutnumbering
+	case p.outcome == Expired:
+		return tokenExpired
+	case waited < retryGrace:
+		return undecided
+	case kind == Address && waited >= strangerWindow:
+		return persistentStranger
 	case p.outcome == Limited:
 		return failedIfMost
 	}

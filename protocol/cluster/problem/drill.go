@@ -47,7 +47,7 @@ func (d *CurrentDrill) String() string {
 		return subject + " was aborted: " + d.Aborted
 	}
 	left := (time.Duration(d.LeftMS) * time.Millisecond).Round(time.Second)
-	return fmt.Sprintf("%s runs for another %s; barrage drill abort ends it", subject, human.Duration(left))
+	return fmt.Sprintf("%s, for another %s; barrage drill abort ends it", subject, human.Duration(left))
 }
 
 // networkKinds are the problems that a fault of the network causes.

@@ -36,7 +36,7 @@ func TestDrillExplainsOnlyItsOwnProblems(t *testing.T) {
 	if got := during[""]; strings.Contains(got, string(LostMajority)) {
 		t.Errorf("during the drill, the cluster links to %q", got)
 	}
-	if got := Summarize(st, time.Now()).Drill; got == nil || !strings.HasPrefix(got.String(), "region us runs for another 30s") {
+	if got := Summarize(st, time.Now()).Drill; got == nil || !strings.HasPrefix(got.String(), "region us, for another 30s") {
 		t.Errorf("the summary has the drill %v", got)
 	}
 

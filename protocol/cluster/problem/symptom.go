@@ -40,9 +40,9 @@ func symptoms(regions []experience.RegionService) (items list) {
 func OfSymptom(symptom experience.Symptom, figures experience.Figures) *rpc.Problem {
 	switch symptom {
 	case experience.LockedOut:
-		return UsersCannotGetIn.Because("users are locked out%s", describeTurnout(figures.Entering))
+		return UsersCannotGetIn.Because("%s", describeRefusals("users are locked out", figures.Entering))
 	case experience.Unheard:
-		return PublishesRefused.Because("users' messages are refused%s", describeTurnout(figures.Speaking))
+		return PublishesRefused.Because("%s", describeRefusals("users' messages are refused", figures.Speaking))
 	case experience.TurnedAway:
 		return UsersCannotGetIn.Because("arrivals are turned away: %d attempts were shed, and %d connected", figures.Shed, figures.Entered)
 	case experience.Failing:
@@ -57,10 +57,12 @@ func OfSymptom(symptom experience.Symptom, figures experience.Figures) *rpc.Prob
 	return ProcessDown.Because("edges report %q, which only a newer version can explain", symptom)
 }
 
-// describeTurnout returns the end of a sentence, which is empty for edges of 0.5.0.
-func describeTurnout(people experience.Turnout) string {
-	if people.Refusal == "" {
-		return ""
+func describeRefusals(summary string, people experience.Turnout) string {
+	switch {
+	case people.Refusal == "": // edges of 0.5.0 count no people
+		return summary
+	case people.Failed < experience.MinPeople: // only a back end raises the symptom by itself
+		return fmt.Sprintf("the server API keeps refusing a back end (reason: %s)", people.Refusal)
 	}
-	return fmt.Sprintf(": %d of the %d who tried have not succeeded (reason: %s)", people.Failed, people.Tried, people.Refusal)
+	return fmt.Sprintf("%s: %d of the %d who tried have not succeeded (reason: %s)", summary, people.Failed, people.Tried, people.Refusal)
 }

@@ -33,6 +33,8 @@ type Refusal struct {
 	RetryAfter time.Duration // when the same token may be accepted; 0: a retry does not help
 	// Signed has the token's claims if its signature is valid, and is nil otherwise. They say who was refused, and grant nothing.
 	Signed *token.Payload
+	// Claimed has them otherwise, as far as they could be read. Anybody may have written those.
+	Claimed *token.Payload
 }
 
 func (r *Refusal) of(signed *token.Payload) *Refusal {

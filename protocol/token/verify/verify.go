@@ -127,7 +127,9 @@ func (v *Verifier) VerifyWithKey(ctx context.Context, raw string) (*token.Payloa
 		return nil, nil, classify(a.err, a.parsed, raw).of(&a.claims)
 	}
 	if a.err != nil {
-		return nil, nil, classify(a.err, a.parsed, raw)
+		refusal := classify(a.err, a.parsed, raw)
+		refusal.Claimed = &a.claims
+		return nil, nil, refusal
 	}
 
 	if r := a.issuer.checkRecipient(&a.claims); r != nil {
