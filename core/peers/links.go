@@ -21,10 +21,12 @@ const (
 	silentAfter = 2
 )
 
-// Links finds the members that do not respond to this node. It calls them over the connections that carry real requests, with a
-// request that fills a packet. Raft's heartbeats and the voters' probes are small, and have connections of their own.
+// Links finds the members that do not respond to this node. Raft's heartbeats and the voters' probes are small, and have connections
+// of their own. So it calls each member over the connection that carries real requests, and then with a request that fills a packet.
 type Links struct {
-	pool      *Pool
+	pool *Pool
+	// padded has connections only for the large request. If that is lost, everything behind it on its connection waits.
+	padded    *Pool
 	lastHeard func(id string) time.Time
 
 	mu       sync.Mutex          // guards the field below
@@ -37,17 +39,17 @@ type failures struct {
 	whileHeard int // the last of them, during which it has answered probes
 }
 
-// NewLinks returns the links of a pool. lastHeard returns when a peer has last answered a probe.
+// NewLinks returns the links of a pool. Run closes the connections that it opens. lastHeard returns when a peer has last answered a probe.
 func NewLinks(pool *Pool, lastHeard func(id string) time.Time) *Links {
-	return &Links{pool: pool, lastHeard: lastHeard}
+	return &Links{pool: pool, padded: NewPool(pool.shards, pool.creds, pool.dial, pool.log, pool.opts...), lastHeard: lastHeard}
 }
 
 // Run tests the links until ctx ends.
 func (l *Links) Run(ctx context.Context) {
 	tick := time.NewTicker(testEvery)
 	defer tick.Stop()
+	defer l.padded.Close()
 
-	request := &rpc.ClockRequest{Padding: make([]byte, paddingBytes)}
 	for {
 		select {
 		case <-ctx.Done():
@@ -55,13 +57,27 @@ func (l *Links) Run(ctx context.Context) {
 		case <-tick.C:
 		}
 
-		// The call waits for its connection, so that a backoff after the peer's restart does not count as a failure.
 		began := time.Now()
-		_, failed := CallOthers(ctx, l.pool, func(ctx context.Context, peer rpc.PeerClient) (*rpc.ClockResponse, error) {
-			return peer.Clock(ctx, request, grpc.WaitForReady(true))
-		})
-		l.record(failed, began)
+		l.padded.Prune(l.pool.shards.State())
+
+		var failedSmall []string
+		var small sync.WaitGroup
+		small.Go(func() { failedSmall = testMembers(ctx, l.pool, 0) })
+		failedLarge := testMembers(ctx, l.padded, paddingBytes)
+		small.Wait()
+
+		l.record(slices.Concat(failedSmall, failedLarge), began)
 	}
+}
+
+// testMembers returns the members that do not respond over a pool's connections.
+func testMembers(ctx context.Context, pool *Pool, padding int) (failed []string) {
+	request := &rpc.ClockRequest{Padding: make([]byte, padding)}
+	_, failed = CallOthers(ctx, pool, func(ctx context.Context, peer rpc.PeerClient) (*rpc.ClockResponse, error) {
+		// The call waits for its connection, so that a backoff after the peer's restart does not count as a failure.
+		return peer.Clock(ctx, request, grpc.WaitForReady(true))
+	})
+	return failed
 }
 
 // record notes which peers have failed a test.

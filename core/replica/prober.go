@@ -135,10 +135,10 @@ func (p *prober) evaluate(ctx context.Context, now time.Time) {
 	slices.SortFunc(voterSets, slices.Compare)
 	voterSets = slices.CompactFunc(voterSets, slices.Equal)
 
-	waits := p.gatherWaits(peers, now)
+	waits, proven := p.gatherWaits(peers, now)
 
 	p.mu.Lock()
-	p.detector.RecordWaits(waits, now)
+	p.detector.RecordWaits(waits, proven, now)
 	p.detector.RecordLeaders(leaders, now)
 	report := p.detector.Evaluate(voterSets, unfit, now)
 	p.mu.Unlock()
@@ -152,9 +152,9 @@ func (p *prober) evaluate(ctx context.Context, now time.Time) {
 }
 
 // gatherWaits calls Config.Waits, and translates between IDs and addresses.
-func (p *prober) gatherWaits(peers map[string]Peer, now time.Time) map[string]time.Duration {
+func (p *prober) gatherWaits(peers map[string]Peer, now time.Time) (waits map[string]time.Duration, proven []string) {
 	if p.node.cfg.Waits == nil {
-		return nil
+		return nil, nil
 	}
 
 	p.mu.Lock()
@@ -168,12 +168,15 @@ func (p *prober) gatherWaits(peers map[string]Peer, now time.Time) map[string]ti
 		}
 	}
 
-	byAddress := p.node.cfg.Waits(doubted)
-	byID := map[string]time.Duration{}
+	byAddress, provenAddresses := p.node.cfg.Waits(doubted)
+	waits = map[string]time.Duration{}
 	for id, peer := range peers {
-		byID[id] = byAddress[peer.Address]
+		waits[id] = byAddress[peer.Address]
+		if slices.Contains(provenAddresses, peer.Address) {
+			proven = append(proven, id)
+		}
 	}
-	return byID
+	return waits, proven
 }
 
 // setTargets starts and stops the goroutines that probe the peers.

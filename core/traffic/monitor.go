@@ -99,8 +99,8 @@ func (m *Monitor) Fails(address string, shard uint32) bool {
 }
 
 // Review starts the trials that are due, and returns the longest wait for each node that has one, by address. doubted has
-// the nodes for which other voters are waiting. This node may have no request for them, so it sends a trial.
-func (m *Monitor) Review(doubted []string) map[string]time.Duration {
+// the nodes that this one should try even if it has no request for them. proven has those that have lately passed a trial.
+func (m *Monitor) Review(doubted []string) (waits map[string]time.Duration, proven []string) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -110,10 +110,13 @@ func (m *Monitor) Review(doubted []string) map[string]time.Duration {
 	}
 	maps.DeleteFunc(m.peers, func(address string, _ *peer) bool { return !m.cfg.IsMember(address) })
 
-	waits := map[string]time.Duration{}
+	waits = map[string]time.Duration{}
 	for address, node := range m.peers {
 		if wait := node.longestWait(m.cfg.Limit, now); wait > 0 {
 			waits[address] = wait
+		}
+		if node.failingSince.IsZero() && now.Sub(node.lastSuccess) < 2*m.cfg.Limit {
+			proven = append(proven, address)
 		}
 
 		needsWitness := slices.Contains(doubted, address) && now.Sub(node.lastSuccess) >= m.cfg.Limit
@@ -122,7 +125,7 @@ func (m *Monitor) Review(doubted []string) map[string]time.Duration {
 			m.trials.Go(func() { m.try(address, node) })
 		}
 	}
-	return waits
+	return waits, proven
 }
 
 // try runs one trial. It may outlast the limit, so that a very distant node is not held to be unusable for ever.

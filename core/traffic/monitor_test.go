@@ -45,7 +45,8 @@ func (f *fixture) run(duration time.Duration, doubted ...string) (wait time.Dura
 	const every = 500 * time.Millisecond
 	for range duration / every {
 		time.Sleep(every)
-		wait = f.Review(doubted)[leader]
+		waits, _ := f.Review(doubted)
+		wait = waits[leader]
 	}
 	return wait
 }
@@ -109,9 +110,15 @@ func TestIdleNodeTriesADoubtedOne(t *testing.T) {
 		if got := f.run(time.Minute, leader); got != 0 {
 			t.Errorf("got a wait of %s for a node that responds, want none", got)
 		}
+		if _, proven := f.Review(nil); len(proven) != 1 {
+			t.Errorf("got the proven nodes %v, want the one that responds", proven)
+		}
 
 		f.broken.Store(true)
 		f.run(limit+time.Second, leader)
+		if _, proven := f.Review(nil); len(proven) != 0 {
+			t.Errorf("got the proven nodes %v after a failed trial, want none", proven)
+		}
 		if got := f.run(limit); got < limit {
 			t.Errorf("got a wait of %s, want at least %s", got, limit)
 		}

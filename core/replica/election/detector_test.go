@@ -137,9 +137,9 @@ func (s *simulation) oneWay(from, to fault) time.Duration {
 }
 
 // waits does what package traffic does: a wait begins with a request or a trial, and lasts until the target responds.
-func (s *simulation) waits(id string, peers []string) map[string]time.Duration {
+func (s *simulation) waits(id string, peers []string) (waits map[string]time.Duration, proven []string) {
 	doubted := s.detectors[id].Doubted(s.now)
-	waits := map[string]time.Duration{}
+	waits = map[string]time.Duration{}
 	for _, peer := range peers {
 		link := [2]string{id, peer}
 		_, isWaiting := s.waitingSince[link]
@@ -148,19 +148,23 @@ func (s *simulation) waits(id string, peers []string) map[string]time.Duration {
 		switch {
 		case !s.faults[peer].unusable && !s.faults[id].isolated:
 			delete(s.waitingSince, link)
+			if slices.Contains(doubted, peer) {
+				proven = append(proven, peer)
+			}
 		case isWaiting:
 			waits[peer] = s.now.Sub(s.waitingSince[link])
 		case sends:
 			s.waitingSince[link] = s.now
 		}
 	}
-	return waits
+	return waits, proven
 }
 
 func (s *simulation) decide(id string, voters []string) {
 	detector := s.detectors[id]
 	detector.RecordWrite(s.load, 2*ms+s.faults[id].write, s.now)
-	detector.RecordWaits(s.waits(id, without(voters, id)), s.now)
+	waits, proven := s.waits(id, without(voters, id))
+	detector.RecordWaits(waits, proven, s.now)
 	detector.RecordLeaders(map[uint32]string{1: s.leader}, s.now)
 	s.reports[id] = new(detector.Evaluate([][]string{voters}, s.faults[id].unfit, s.now))
 	maps.Copy(s.blamed, detector.SlowPeers(s.now))
@@ -219,6 +223,7 @@ func TestSimulatedFaults(t *testing.T) {
 		{"unusable, with one sender", "a b c", faults{"a": {unusable: true}, "c": {idle: true}}, 1, "a"},
 		{"unusable, with one sender of five", "a b c d e", faults{"a": {unusable: true}, "b": {idle: true}, "c": {idle: true}, "d": {idle: true}}, 1, "a"},
 		{"unusable, and no fit quorum", "a b c", faults{"a": {unusable: true}, "c": {unfit: true}}, 0, ""},
+		{"all are unusable", "a b c", everywhere(fault{unusable: true}), 0, ""},
 		{"unusable follower", "a b c", faults{"b": {unusable: true}}, 0, ""},
 		{"follower that can use nobody", "a b c", faults{"b": {isolated: true}}, 0, ""},
 		{"two of five", "a b c d e", faults{"a": lossyNode, "b": slowDiskNode}, 1, "ab"},

@@ -15,6 +15,8 @@ type Report struct {
 
 	// Waits says for how long its real requests to a peer have had no response, by the peer's ID. Short waits are left out.
 	Waits map[string]time.Duration `json:"waits,omitempty"`
+	// Proven has the IDs of the peers that have lately passed its trials.
+	Proven []string `json:"proven,omitempty"`
 }
 
 // A Link sums up the recent probes from one node to another.

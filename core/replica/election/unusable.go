@@ -2,6 +2,7 @@ package election
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -13,8 +14,9 @@ const freshBeats = 2
 // delayed renewal of a lease. An operator who sets a longer heartbeat expects longer delays.
 func WaitLimit(beat time.Duration) time.Duration { return 3 * max(beat, time.Second) }
 
-// RecordWaits notes for how long this node's real requests to each peer have had no response, by ID.
-func (d *Detector) RecordWaits(waits map[string]time.Duration, now time.Time) {
+// RecordWaits notes for how long this node's real requests to each peer have had no response, by ID, and which peers have
+// passed a trial.
+func (d *Detector) RecordWaits(waits map[string]time.Duration, proven []string, now time.Time) {
 	reported := map[string]time.Duration{}
 	for id, wait := range waits {
 		// As with probes, a node that has restarted is measured anew.
@@ -26,19 +28,25 @@ func (d *Detector) RecordWaits(waits map[string]time.Duration, now time.Time) {
 		}
 	}
 	d.nodes[d.self].report.Waits = reported
+	d.nodes[d.self].report.Proven = proven
 }
 
-// Doubted returns the peers for which other voters are waiting. This node should find out whether it can use them, because
-// one voter alone cannot tell their fault from its own.
+// Doubted returns the peers that this node should try. One voter alone cannot tell a peer's fault from its own, so those are the
+// peers for which others are waiting. While anybody waits for a leader, they also include its possible successors.
 func (d *Detector) Doubted(now time.Time) (ids []string) {
 	for witness := range d.nodes {
 		for id := range d.waitsOf(witness, now) {
-			if witness != d.self && id != d.self && !slices.Contains(ids, id) {
+			if witness != d.self {
 				ids = append(ids, id)
+			}
+			if id != d.self && slices.Contains(slices.Collect(maps.Values(d.leaders)), id) {
+				ids = append(ids, without(slices.Collect(maps.Keys(d.nodes)), id)...)
 			}
 		}
 	}
-	return ids
+
+	slices.Sort(ids)
+	return without(slices.Compact(ids), d.self)
 }
 
 // isAwaited reports whether any voter is waiting for a node.
@@ -67,10 +75,19 @@ func (d *Detector) quorumWait(id string, voters []string, now time.Time) time.Du
 		return 0
 	}
 
+	others := without(voters, id)
+	isOther := func(proven string) bool { return slices.Contains(others, proven) }
+	isSlowAlready := d.Standing(id, now) == Slow
+
 	var waits []time.Duration
-	for _, witness := range without(voters, id) {
+	for _, witness := range others {
 		wait := d.waitsOf(witness, now)[id]
-		if wait >= WaitLimit(d.beat) && !d.latest.hasMissedRestart(witness, id) {
+		if wait < WaitLimit(d.beat) || d.latest.hasMissedRestart(witness, id) {
+			continue
+		}
+
+		// If no new connection works, as after a certificate has expired, an election would lose the old ones that still do.
+		if isSlowAlready || slices.ContainsFunc(d.nodes[witness].report.Proven, isOther) {
 			waits = append(waits, wait)
 		}
 	}
