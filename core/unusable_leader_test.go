@@ -57,11 +57,18 @@ func TestUnusableLeaderIsReplaced(t *testing.T) {
 	brokenAddress.Store(leader.cfg.Advertise)
 	edge.publish("lobby", "ann", "large", strings.Repeat("x", 2000))
 
+	// The operator's request is caught in the same fault. It gets a result all the same, at worst the name of the leader.
+	operator := c.operator(follower)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if _, err := operator.TransferLeader(ctx, &rpc.TransferLeaderRequest{Shard: 1}); err != nil {
+		t.Errorf("the transfer got %v instead of a result", err)
+	}
+
 	await.True(t, "another node leads the rooms and control", func() bool { return c.leads(1) != leader && c.leads(0) != leader })
 	results := edge.published()
 	mustEqual(t, "seq of the large message", results[len(results)-1].GetSeq(), 2)
 
-	operator := c.operator(follower)
 	await.True(t, "the status names the node", func() bool {
 		status, err := operator.ClusterStatus(t.Context(), &rpc.StatusRequest{})
 		return err == nil && slices.ContainsFunc(problem.List(status, time.Now()), func(item problem.Item) bool {

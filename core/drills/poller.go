@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -70,11 +71,11 @@ func (p *poller) poll(ctx context.Context, conn *grpc.ClientConn, address string
 	}
 }
 
-// check asks one node for its state.
+// check asks one node for its state. The request fills a packet, as entries do.
 func check(ctx context.Context, conn *grpc.ClientConn, control *rpc.ControlState) (*rpc.DrillState, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	state, err := rpc.NewDrillsClient(conn).Check(ctx, &rpc.StatusRequest{})
+	state, err := rpc.NewDrillsClient(conn).Check(ctx, &rpc.StatusRequest{Padding: make([]byte, peers.PaddingBytes)})
 	if status.Code(err) != codes.Unimplemented {
 		return state, err
 	}

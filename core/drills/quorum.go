@@ -36,13 +36,19 @@ func electorate(d *rpc.Drill, candidate *rpc.DrillState, states []*rpc.DrillStat
 	// A slow link counts as cut, as it does in the check before a drill starts.
 	farRegion, isAtLink := rpc.DrillFarEnd(d, regionOf(candidate))
 	for _, state := range states {
-		responds := state == candidate || slices.Contains(candidate.GetReaches(), idOf(state))
+		responds := state == candidate || reaches(candidate, state) && reaches(state, candidate)
 		isBehindLink := isAtLink && regionOf(state) == farRegion
 		if responds && !isIsolated(state) && !isBehindLink {
 			nodes = append(nodes, state.GetStatus())
 		}
 	}
 	return nodes
+}
+
+// reaches reports whether one node gets responses from another: to its checks, and on the connection of its real requests.
+func reaches(from, to *rpc.DrillState) bool {
+	isTarget := func(silent *rpc.SilentPeer) bool { return silent.GetId() == idOf(to) }
+	return slices.Contains(from.GetReaches(), idOf(to)) && !slices.ContainsFunc(from.GetStatus().GetSilentPeers(), isTarget)
 }
 
 func idOf(state *rpc.DrillState) string     { return state.GetStatus().GetNode().GetId() }

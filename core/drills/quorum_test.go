@@ -23,6 +23,7 @@ func TestWithoutQuorum(t *testing.T) {
 		"a second region is down":         {region, "eu:eu2 eu2:eu", "control 1"},
 		"the drilled node still responds": {region, "eu:us us:eu eu2:", "control 1"},
 		"the survivors' link is cut":      {region, "eu:eu2 ap:eu2 eu2:eu,ap", "control 1"},
+		"it works in only one direction":  {region, "eu:ap ap: eu2:", "control 1"},
 		"only a room shard is lost":       {region, "eu:ap ap:eu", "2"},
 		"only the link":                   {link, "eu:us,ap us:eu,ap ap:eu,us eu2:", ""},
 		"one end of the link is down":     {link, "eu:ap ap:eu eu2:", ""},

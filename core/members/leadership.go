@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// TransferLeader transfers a shard's leadership. A node that does not lead the shard forwards the request once.
+// TransferLeader transfers a shard's leadership. A node that does not lead the shard forwards the request.
 func (m *Manager) TransferLeader(ctx context.Context, req *rpc.TransferLeaderRequest) (*rpc.ControlResult, error) {
 	shard := m.shards.Get(req.GetShard())
 	if shard == nil && rpc.PlacementOf(m.shards.State(), req.GetShard()) == nil {
@@ -36,11 +36,61 @@ func (m *Manager) TransferLeader(ctx context.Context, req *rpc.TransferLeaderReq
 	if !ok || id == m.shards.Self().GetId() || call.Forwarded(ctx) {
 		return call.Refusal(protocol.NoLeader, "the shard has no leader at the moment; try again"), nil
 	}
+	return m.forwardTransfer(ctx, id, address, req)
+}
+
+// forwardTransfer sends a request to the shard's leader. The operator may want to move that leader because it cannot be reached. So
+// if it is replaced meanwhile, the request goes to its successor.
+func (m *Manager) forwardTransfer(ctx context.Context, leader, address string, req *rpc.TransferLeaderRequest) (*rpc.ControlResult, error) {
 	conn, err := m.peers.Conn(address)
 	if err != nil {
 		return call.Refusal(protocol.Unavailable, err.Error()), nil
 	}
-	return rpc.NewOperatorClient(conn).TransferLeader(call.Forwarding(ctx, call.Actor(ctx)), req)
+
+	// Respond before the caller gives up, who would otherwise blame this node.
+	deadline, _ := ctx.Deadline() // every call has one
+	callCtx, cancel := context.WithTimeout(ctx, time.Until(deadline)*9/10)
+	defer cancel()
+
+	var successor string
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		successor = m.awaitSuccessor(callCtx, req.GetShard(), leader)
+		cancel()
+	})
+	result, err := rpc.NewOperatorClient(conn).TransferLeader(call.Forwarding(callCtx, call.Actor(ctx)), req)
+	if err == nil {
+		cancel()
+	}
+	watcher.Wait()
+
+	switch {
+	case err == nil:
+		return result, nil
+	case successor == "":
+		return call.Refusal(protocol.Unavailable, fmt.Sprintf("core node %s gets no response from %s, which leads shard %d; ask another node with --server",
+			m.shards.Self().GetId(), leader, req.GetShard())), nil
+	case req.GetNode() == "" || req.GetNode() == successor:
+		return &rpc.ControlResult{}, nil
+	}
+	return m.TransferLeader(ctx, req)
+}
+
+// awaitSuccessor returns the node that has replaced a shard's leader, or "" when ctx ends.
+func (m *Manager) awaitSuccessor(ctx context.Context, shard uint32, leader string) string {
+	check := time.NewTicker(transferBackoff)
+	defer check.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ""
+		case <-check.C:
+		}
+
+		if id, _, known := m.cfg.Leader(shard); known && id != leader {
+			return id
+		}
+	}
 }
 
 // StepDown transfers the leadership of this node's shards, as far as that is possible within the timeout. Then an

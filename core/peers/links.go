@@ -15,8 +15,8 @@ import (
 const (
 	// testEvery is the time between two tests of the links. It is as long as a test may take.
 	testEvery = 2 * time.Second
-	// paddingBytes is more than one Ethernet packet holds.
-	paddingBytes = 1500
+	// PaddingBytes is more than one Ethernet packet holds.
+	PaddingBytes = 1500
 	// silentAfter is how many tests in a row a peer must fail. One may fail because this process was paused.
 	silentAfter = 2
 )
@@ -63,7 +63,7 @@ func (l *Links) Run(ctx context.Context) {
 		var failedSmall []string
 		var small sync.WaitGroup
 		small.Go(func() { failedSmall = testMembers(ctx, l.pool, 0) })
-		failedLarge := testMembers(ctx, l.padded, paddingBytes)
+		failedLarge := testMembers(ctx, l.padded, PaddingBytes)
 		small.Wait()
 
 		l.record(slices.Concat(failedSmall, failedLarge), began)

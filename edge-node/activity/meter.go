@@ -88,6 +88,13 @@ func (m *Meter) TokenRevoked(user Person) {
 	}
 }
 
+// Banned forgets the refused messages of a user whom a moderator has removed from a room.
+func (m *Meter) Banned(user Person) {
+	if m != nil {
+		m.speaking.observe(user, experience.Attempt{Outcome: experience.Moderated})
+	}
+}
+
 // RequestAuthenticated counts a request to the server API whose token was accepted.
 func (m *Meter) RequestAuthenticated(caller Person) {
 	if m != nil {

@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -78,6 +79,7 @@ func (s *Session) updateRights(seat joinedRoom) {
 	current, err := s.srv.Rooms.RightsIn(s.Claims(), m.Room(), seat.feed)
 	switch {
 	case err != nil && err.Sanction != nil:
+		s.srv.Meter.Banned(activity.PersonOf(s.Claims()))
 		s.expel(m, err.Sanction)
 		return
 	case err != nil:

@@ -6094,6 +6094,7 @@ func (*PushFilterRequest_Data) isPushFilterRequest_Frame() {}
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Padding       []byte                 `protobuf:"bytes,1,opt,name=padding,proto3" json:"padding,omitempty"` // as in ClockRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6126,6 +6127,13 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *StatusRequest) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
 }
 
 type ShardStatus struct {
@@ -7971,8 +7979,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x11PushFilterRequest\x12-\n" +
 	"\x03put\x18\x01 \x01(\v2\x19.barrage.rpc.v1.PutFilterH\x00R\x03put\x12\x14\n" +
 	"\x04data\x18\x02 \x01(\fH\x00R\x04dataB\a\n" +
-	"\x05frame\"\x0f\n" +
-	"\rStatusRequest\"\xbf\x04\n" +
+	"\x05frame\")\n" +
+	"\rStatusRequest\x12\x18\n" +
+	"\apadding\x18\x01 \x01(\fR\apadding\"\xbf\x04\n" +
 	"\vShardStatus\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +

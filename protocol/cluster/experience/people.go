@@ -13,6 +13,9 @@ const (
 	maxFailedPeople = 0.1
 	chanceMargin    = 2
 
+	// A limit or a word list is at fault if fewer than one in minServedPart get past it.
+	minServedPart = 20
+
 	// enoughPeople in a short window make the longer ones needless.
 	enoughPeople = 100
 	// recoveryPause is how long nobody must have failed before successes show that a fault is over.
@@ -114,6 +117,8 @@ func (p *People) Count(connected int, now time.Duration) Census {
 			census.TooMany = true
 			census.ByService = backEnd.outcome == Failed
 			census.Refusal = backEnd.refusal
+			census.Failed = max(census.Failed, 1) // its last try may be before the window
+			census.Tried = max(census.Tried, census.Failed)
 		}
 	}
 
@@ -139,7 +144,7 @@ func (p *People) countWindow(window time.Duration, connected int, now time.Durat
 				count.tried += weight
 			case failed:
 				count.failures.add(person, weight)
-			case failedIfMost:
+			case failedIfAll:
 				limited.add(person, weight)
 			case tokenExpired:
 				expired.add(person, weight, now)
@@ -150,10 +155,11 @@ func (p *People) countWindow(window time.Duration, connected int, now time.Durat
 		}
 	}
 
-	if expired.keepComing() {
-		limited.merge(expired.all)
-	} else {
+	switch {
+	case !expired.keepComing():
 		persistent.merge(expired.waiting)
+	case expired.all.people > count.tried:
+		count.failures.merge(expired.all)
 	}
 
 	// A few bots and tabs fail all day. That matters only if they outnumber the connected users.
@@ -161,9 +167,14 @@ func (p *People) countWindow(window time.Duration, connected int, now time.Durat
 		count.failures.merge(persistent)
 	}
 
+	served := count.tried
 	count.tried += count.failures.people + limited.people
-	if 2*limited.people > count.tried {
+
+	// In a raid, or in a room at its rate limit, many are refused while the others are served.
+	if served < max(MinPeople, count.tried/minServedPart) && limited.people > served {
 		count.failures.merge(limited)
+	} else {
+		count.limited = limited
 	}
 	return count
 }
@@ -184,7 +195,7 @@ func (p *People) hasRecovered(count windowCount, now time.Duration) bool {
 	}
 
 	// If one in five fails, twelve successes in a row are unlikely. If all fail, one success is.
-	servedBefore := count.tried - count.failures.people - servedSince
+	servedBefore := count.tried - count.failures.people - count.limited.people - servedSince
 	return servedSince > 0 && servedSince*count.failures.people >= 3*servedBefore
 }
 
@@ -214,6 +225,7 @@ func (p *People) countTroubled(now time.Duration) (troubled uint32) {
 type windowCount struct {
 	tried    int
 	failures failures
+	limited  failures // those who are shown as failed, but raise no symptom
 }
 
 func (c windowCount) isTooMany() bool {
@@ -221,10 +233,16 @@ func (c windowCount) isTooMany() bool {
 }
 
 func (c windowCount) census(tooMany bool) Census {
+	shown := c.failures
+	if !tooMany {
+		shown = c.limited
+		shown.merge(c.failures)
+	}
+
 	return Census{
 		Tried:     uint32(c.tried),
-		Failed:    uint32(c.failures.people),
-		Refusal:   c.failures.commonestRefusal(),
+		Failed:    uint32(shown.people),
+		Refusal:   shown.commonestRefusal(),
 		TooMany:   tooMany,
 		ByService: 2*c.failures.byService > c.failures.people,
 	}

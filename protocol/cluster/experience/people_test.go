@@ -232,6 +232,8 @@ func TestOrdinaryRefusalsRaiseNoAlarm(t *testing.T) {
 		"new tokens go elsewhere":   {visitors(2, 5, expiredToken(-time.Minute, 0))},
 		"flooders":                  {repeaters(1, 20, time.Second, floods)},
 		"a word list at work":       {visitors(3, 3, blocked)},
+		"a raid that it stops":      {repeaters(1, 6, 5*time.Second, always(Attempt{})), repeaters(2, 50, time.Second, always(blocked))},
+		"a bridge with a rude user": {repeaters(1, 1, 5*time.Second, always(Attempt{Kind: BackEnd, Outcome: Limited}))},
 		"one in twenty":             {visitors(50, 20, wrongAudience)},
 	} {
 		s := newSite(1, 20)
@@ -239,6 +241,16 @@ func TestOrdinaryRefusalsRaiseNoAlarm(t *testing.T) {
 		if after, alarm := s.run(20*time.Minute, actors...); alarm {
 			t.Errorf("%s: got an alarm after %s: %+v", name, after, s.census)
 		}
+	}
+}
+
+func TestPeopleWhomAWordListStopsAreShown(t *testing.T) {
+	s := newSite(1, 20)
+
+	s.run(time.Minute, visitors(2, 2, blocked))
+
+	if got := s.census; got.Failed < got.Tried/3 || got.Refusal != "blocked" || got.TooMany {
+		t.Errorf("got %+v, want nearly half of the people blocked, and no alarm", got)
 	}
 }
 

@@ -81,7 +81,7 @@ const (
 	undecided evidence = iota
 	served
 	failed
-	failedIfMost // limits and word lists exist to refuse some people, but not most
+	failedIfAll // limits and word lists exist to refuse some people, but not nearly all
 	tokenExpired
 	persistentStranger // an address that has been failing for long
 )
@@ -102,12 +102,15 @@ func (p *person) evidence(kind Kind, window, now time.Duration) evidence {
 	case kind == Address && waited >= strangerWindow:
 		return persistentStranger
 	case p.outcome == Limited:
-		return failedIfMost
+		return failedIfAll
 	}
 	return failed
 }
 
 // keepsFailing reports whether a back end has had no success in several tries, of which the last is recent.
 func (p *person) keepsFailing(now time.Duration) bool {
+	if p.outcome == Limited { // that is about what its users have written
+		return false
+	}
 	return p.failures >= MinCases && p.lastTry-p.failingSince >= backEndPatience && now-p.lastTry < time.Minute
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -78,13 +79,35 @@ func (l *list) explainByDrill(d *rpc.Drill) {
 	}
 }
 
+// addLinks reports bad links, and marks those that a drill disturbs. d may be nil.
+func (l *list) addLinks(links survey.Links, d *rpc.Drill) {
+	var drilled, others survey.Links
+	for _, link := range links {
+		farRegion, isAtLink := rpc.DrillFarEnd(d, link.A.GetRegion())
+		isIsolated := func(node *rpc.Node) bool { return rpc.DrillHits(d, node.GetRegion(), rpc.PartCore, node.GetId()) }
+
+		if isIsolated(link.A) || isIsolated(link.B) || isAtLink && farRegion == link.B.GetRegion() {
+			drilled = append(drilled, link)
+		} else {
+			others = append(others, link)
+		}
+	}
+
+	for _, text := range drilled.Describe() {
+		*l = append(*l, Item{Kind: ReplicaMissing, Cause: text, Drill: true, Runbook: drillPage})
+	}
+	for _, text := range others.Describe() {
+		l.add("", "", ReplicaMissing.Because("%s", text))
+	}
+}
+
 // isWithin reports whether a problem is about a part of the cluster that a drill disturbs.
 func isWithin(d *rpc.Drill, item Item) bool {
 	switch {
 	case d.GetPart() == rpc.PartEdge:
 		return item.Source == "edge "+d.GetName()
-	case item.Source == "": // an election, or a link
-		return true
+	case item.Source == "": // an election; addLinks has marked the links
+		return item.Kind != ReplicaMissing
 	case d.GetPart() == rpc.PartCore:
 		return item.Source == CoreNodeSource+d.GetName()
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -43,5 +44,22 @@ func TestDrillExplainsOnlyItsOwnProblems(t *testing.T) {
 	st.DrillLeftMs = new(uint32(0))
 	if got := runbooks()[""]; !strings.Contains(got, string(LostMajority)) {
 		t.Errorf("after the drill, the cluster links to %q", got)
+	}
+}
+
+func TestDrillExplainsOnlyItsOwnLinks(t *testing.T) {
+	node := func(region string) *rpc.Node { return &rpc.Node{Id: region, Region: region} }
+	links := survey.Links{{A: node("ap"), B: node("eu")}, {A: node("eu"), B: node("us")}}
+
+	for _, drill := range []*rpc.Drill{{Part: rpc.PartRegion, Name: "us"}, {Part: rpc.PartPartition, Name: "us", Other: "eu"}} {
+		var items list
+		items.addLinks(links, drill)
+		items.explainByDrill(drill)
+
+		for _, item := range items {
+			if want := strings.Contains(item.Cause, "(us)"); item.Drill != want {
+				t.Errorf("drill of a %s: %q is marked: got %t, want %t", drill.GetPart(), item.Cause, item.Drill, want)
+			}
+		}
 	}
 }

@@ -83,9 +83,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
 	drill := runningDrill(st)
 	badLinks := survey.BadLinks(st)
-	for _, text := range badLinks.Describe() {
-		l.add("", "", ReplicaMissing.Because("%s", text))
-	}
+	l.addLinks(badLinks, drill)
 
 	st = survey.WithRelayed(st)
 	l.addNodes(st, badLinks)
