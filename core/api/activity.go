@@ -19,6 +19,7 @@ type activityService struct {
 	rooms shards.Each[activity.Rooms]
 
 	attachments activity.Attachments
+	lapses      activity.Lapses
 
 	forecasts activity.Forecasts
 	problems  activity.Problems

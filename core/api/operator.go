@@ -62,6 +62,7 @@ func (s *Server) status() *rpc.NodeStatus {
 
 	// The stream of an edge that has died stays open for a while, so only its reports show that it works.
 	out.WorkingEdges = s.activity.attachments.Among(out.GetKnownProblems().GetReportingEdges())
+	out.LapsedRegions = s.activity.lapses.Regions()
 	out.SilentPeers = s.links.SilentPeers()
 	out.UptimeMs = uint64(time.Since(s.started).Milliseconds())
 

@@ -35,6 +35,7 @@ func (s *Server) followShares(ctx context.Context) {
 
 		s.shares.Store(share.New(state))
 		s.headroom.Store(headroom.New(state, overdue...))
+		s.activity.lapses.Observe(state, overdue, time.Now())
 	}
 }
 

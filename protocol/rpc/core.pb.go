@@ -6359,6 +6359,7 @@ type NodeStatus struct {
 	WorkingEdges  []*Edge       `protobuf:"bytes,60,rep,name=working_edges,json=workingEdges,proto3" json:"working_edges,omitempty"` // attached to this node, and reporting, with or without a lease; without filters
 	SilentPeers   []*SilentPeer `protobuf:"bytes,61,rep,name=silent_peers,json=silentPeers,proto3" json:"silent_peers,omitempty"`
 	UptimeMs      uint64        `protobuf:"varint,62,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
+	LapsedRegions []string      `protobuf:"bytes,63,rep,name=lapsed_regions,json=lapsedRegions,proto3" json:"lapsed_regions,omitempty"` // whose last edge has lately lost its lease, instead of leaving
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6538,6 +6539,13 @@ func (x *NodeStatus) GetUptimeMs() uint64 {
 		return x.UptimeMs
 	}
 	return 0
+}
+
+func (x *NodeStatus) GetLapsedRegions() []string {
+	if x != nil {
+		return x.LapsedRegions
+	}
+	return nil
 }
 
 // A SilentPeer is a core node that has not responded to this one's last calls.
@@ -8005,7 +8013,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\babstains\x187 \x01(\bR\babstains\x12\x1d\n" +
 	"\n" +
 	"applied_ms\x188 \x01(\x03R\tappliedMs\x12#\n" +
-	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xc3\x06\n" +
+	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xea\x06\n" +
 	"\n" +
 	"NodeStatus\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x18\n" +
@@ -8033,7 +8041,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0eknown_problems\x18; \x01(\v2\x1d.barrage.rpc.v1.KnownProblemsR\rknownProblems\x129\n" +
 	"\rworking_edges\x18< \x03(\v2\x14.barrage.rpc.v1.EdgeR\fworkingEdges\x12=\n" +
 	"\fsilent_peers\x18= \x03(\v2\x1a.barrage.rpc.v1.SilentPeerR\vsilentPeers\x12\x1b\n" +
-	"\tuptime_ms\x18> \x01(\x04R\buptimeMsB\x11\n" +
+	"\tuptime_ms\x18> \x01(\x04R\buptimeMs\x12%\n" +
+	"\x0elapsed_regions\x18? \x03(\tR\rlapsedRegionsB\x11\n" +
 	"\x0f_clock_ahead_msB\x13\n" +
 	"\x11_disk_spare_bytes\"C\n" +
 	"\n" +

@@ -36,6 +36,13 @@ func OfRegions(status *rpc.ClusterStatusResponse) []RegionService {
 		}
 	}
 
+	for _, node := range status.GetNodes() {
+		for _, region := range node.GetLapsedRegions() {
+			edgesByRegion[region] = []EdgeService{}
+			expectsUsers[region] = true
+		}
+	}
+
 	for _, edge := range status.GetState().GetEdges() {
 		report := newestReport(status, edge.GetIncarnation())
 		service := EdgeService{Name: edge.GetName(), Figures: figuresOf(report), Refusal: report.GetRefusal()}
