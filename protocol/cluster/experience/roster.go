@@ -67,9 +67,34 @@ func (r *roster) prune(now time.Duration) {
 	maps.DeleteFunc(r.people, func(_ uint64, p *person) bool {
 		return now-p.lastSeen >= failureMemory || now-p.lastSeen >= longWindow && p.failures == 0
 	})
-	if len(r.people) == 0 {
-		r.people = nil // a map never shrinks
+	r.forgetBusyPast(now)
+}
+
+// forgetBusyPast removes the people before the last minute, if they are many. Only a quiet edge needs the longest window.
+func (r *roster) forgetBusyPast(now time.Duration) {
+	isPast := func(p *person) bool { return p.lastTry != longAgo && now-p.lastTry >= time.Minute }
+
+	past := 0
+	for _, p := range r.people {
+		if isPast(p) {
+			past++
+		}
 	}
+	if past <= enoughPeople {
+		return
+	}
+
+	// A map never shrinks, so make a new one.
+	kept := map[uint64]*person{}
+	for hash, p := range r.people {
+		if isPast(p) {
+			p.lastTry = longAgo // without the successes of its time, a failure would weigh too much
+		}
+		if p.lastTry != longAgo || p.failures > 0 {
+			kept[hash] = p
+		}
+	}
+	r.people = kept
 }
 
 func (r *roster) dropOlderThan(age, now time.Duration) {
