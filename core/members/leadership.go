@@ -6,6 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -59,14 +62,18 @@ func (m *Manager) forwardTransfer(ctx context.Context, leader, address string, r
 		cancel()
 	})
 	result, err := rpc.NewOperatorClient(conn).TransferLeader(call.Forwarding(callCtx, call.Actor(ctx)), req)
-	if err == nil {
+
+	// Only silence is worth waiting for a successor. The leader's own error must reach the operator.
+	code := status.Code(err)
+	responded := code != codes.Unavailable && code != codes.DeadlineExceeded && code != codes.Canceled
+	if responded {
 		cancel()
 	}
 	watcher.Wait()
 
 	switch {
-	case err == nil:
-		return result, nil
+	case responded:
+		return result, err
 	case successor == "":
 		return call.Refusal(protocol.Unavailable, fmt.Sprintf("core node %s gets no response from %s, which leads shard %d; ask another node with --server",
 			m.shards.Self().GetId(), leader, req.GetShard())), nil
