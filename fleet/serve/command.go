@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -183,41 +182,6 @@ func machinesOf(state *rpc.ControlState) []machineView {
 		}
 	}
 	return list
-}
-
-type removeOptions struct {
-	operator.Options `yaml:",inline"`
-
-	Yes bool `yaml:"yes" help:"do not ask before removing a machine that is serving"`
-}
-
-func removeMachine(ctx context.Context, c operator.Call, o *removeOptions) error {
-	name := c.Args[0]
-	status, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return err
-	}
-	node := rpc.NodeNamed(status.GetState().GetNodes(), name)
-
-	// The usual reason is a lost machine, so one that serves may be a slip in the name.
-	isServing := func(m machineView) bool { return m.Name == name && m.Serving }
-	if slices.ContainsFunc(machinesOf(status.GetState()), isServing) && c.Interactive() && !o.Yes {
-		question := operator.Printable(name) + " is serving viewers, and would have to join again with an empty directory. Remove it?"
-		if err := c.Confirm(ctx, question); err != nil {
-			return fmt.Errorf("nothing was removed: %w", err)
-		}
-	}
-
-	// Mark the machine as removed before dropping its core node, because that node may be the one that serves these
-	// requests. The mark has no effect while the node is still a member.
-	res, err := c.Core.SetMachine(ctx, &rpc.ChangeMachine{Op: &rpc.ChangeMachine_Remove{Remove: name}})
-	if err == nil && res.Err() == nil && node != nil {
-		res, err = c.Core.DropNode(ctx, &rpc.RemoveNode{Id: node.GetId()})
-	}
-	if err := cmp.Or(err, res.Err()); err != nil {
-		return err
-	}
-	return c.Printf(map[string]string{"removed": name}, "removed %s; stop its server, and erase its data directory", operator.Printable(name))
 }
 
 type consoleOptions struct {

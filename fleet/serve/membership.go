@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/fleet/stack"
@@ -41,7 +42,8 @@ type membership struct {
 
 	forCommands []string // what the local context has
 
-	ca atomic.Pointer[pki.CA] // that a core machine's certificates are from
+	ca     atomic.Pointer[pki.CA] // that a core machine's certificates are from
+	issued time.Time              // of those certificates
 }
 
 // prepare creates or fetches what the parts need to start.
@@ -65,7 +67,7 @@ func (ms *membership) prepare(ctx context.Context) error {
 
 	// A core machine issues its own certificates at every start, without checking that it is still a member: if all
 	// machines were off, there is no quorum to ask yet. That is safe, because core rejects a removed node anyway.
-	return errors.Join(ms.renewCore(), ms.writeLocalContext())
+	return errors.Join(ms.renewCore(nil), ms.writeLocalContext())
 }
 
 // writeLocalContext tells the commands on a core machine where the core nodes are. They need the other machines while
@@ -136,8 +138,9 @@ func (ms *membership) remaining(role pki.Role) time.Duration {
 // renewalDue reports whether a third of a certificate's lifetime has passed.
 func (ms *membership) renewalDue(role pki.Role) bool { return ms.remaining(role) < ms.life*2/3 }
 
-// renewCore issues the certificates of a core machine at its start, when they are due, and when its CAs have changed.
-func (ms *membership) renewCore() error {
+// renewCore issues the certificates of a core machine at its start, when they are due, and when its CAs have changed. It also does
+// while core takes them for those of a removed edge with the same name, as after a restore. state is nil at the start.
+func (ms *membership) renewCore(state *rpc.ControlState) error {
 	ca, err := pki.LoadCA(ms.m.path(keysDir))
 	if err != nil {
 		return err
@@ -146,10 +149,12 @@ func (ms *membership) renewCore() error {
 	// The edge comes last, because the machine reports that one's CAs for all.
 	roles := []pki.Role{pki.Core, pki.Federation, pki.Operator, pki.Edge}
 	previous := ms.ca.Load()
-	if previous != nil && bytes.Equal(previous.CertPEM(), ca.CertPEM()) && !slices.ContainsFunc(roles, ms.renewalDue) {
+	hasSameCAs := previous != nil && bytes.Equal(previous.CertPEM(), ca.CertPEM())
+	if hasSameCAs && !slices.ContainsFunc(roles, ms.renewalDue) && !port.EdgeRemoved(state, ms.m.Name, ms.issued) {
 		return nil
 	}
 
+	issued := time.Now()
 	for _, role := range roles {
 		certificate, err := ca.Issue(role, ms.m.Name, nil, ms.life)
 		if err != nil {
@@ -161,6 +166,7 @@ func (ms *membership) renewCore() error {
 	}
 
 	ms.ca.Store(ca)
+	ms.issued = issued
 	return ms.writeOperatorFiles(ms.life)
 }
 
@@ -298,7 +304,7 @@ func (ms *membership) hasOutdatedCAs(ctx context.Context) bool {
 // Otherwise it renews nothing, and reports an error once a renewal is due.
 func (ms *membership) refreshCore(ctx context.Context, state *rpc.ControlState) error {
 	if rpc.NodeNamed(state.GetNodes(), ms.m.Name) != nil {
-		return errors.Join(switchCA(ctx, ms.m, ms.core), ms.renewCore(), ms.setPeers(enroll.Addresses(state)), ms.writeLocalContext())
+		return errors.Join(switchCA(ctx, ms.m, ms.core), ms.renewCore(state), ms.setPeers(enroll.Addresses(state)), ms.writeLocalContext())
 	}
 	if ms.renewalDue(pki.Core) {
 		return errors.New("this machine is not a member; see barrage core status on another one")

@@ -114,18 +114,59 @@ func TestStatusNamesAForgottenWebhookSecret(t *testing.T) {
 func TestRemovedEdgeStaysOutWhenItsNameIsUsedAgain(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
+	for _, role := range []string{"edge", "core"} {
+		t.Run("by a new "+role, func(t *testing.T) {
+			a := newHost(t, "a").start()
+			stolen := newHost(t, "reused").start("--join", a.run("serve", "invite", "--role", "edge"))
+			stolen.Kill()
+
+			a.run("serve", "remove", "reused")
+			replacement := newHost(t, "reused").start("--join", a.run("serve", "invite", "--role", role))
+			replacement.publish(a.userToken(), "replacement", stored)
+
+			stolen.with().Start(t)
+			stolen.await("was removed from the cluster", stolen.log)
+			stolen.publish(a.userToken(), "stolen", "503 Service Unavailable")
+		})
+	}
+}
+
+func TestRestoreOnAFormerEdgeMachine(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	lost := newHost(t, "lost").start()
+	newHost(t, "survivor").start("--join", lost.run("serve", "invite", "--role", "edge")).Kill()
+	backup := filepath.Join(t.TempDir(), "backup")
+	lost.run("core", "backup", "--out", backup)
+	lost.Kill()
+
+	// The restore removes all machines of the backup, and so also the name of this one.
+	restored := newHost(t, "survivor")
+	succeed(t, os.CopyFS(filepath.Join(restored.dir, "keys"), os.DirFS(filepath.Join(lost.dir, "keys"))))
+	restored.start("--restore", backup)
+
+	restored.publish(restored.userToken(), "restored", stored)
+}
+
+func TestAuditLogHasOnlyRemovalsThatHappened(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
 	a := newHost(t, "a").start()
-	stolen := newHost(t, "edge").start("--join", a.run("serve", "invite", "--role", "edge"))
-	stolen.Kill()
+	audited := func(h *host) bool { return strings.Contains(h.run("room", "audit"), "remove_machine") }
 
-	a.run("serve", "remove", "edge")
-	replacement := newHost(t, "edge").start("--join", a.run("serve", "invite", "--role", "edge"))
-	replacement.publish(a.userToken(), "replacement", stored)
-	replacement.Stop(rig.Timeout)
+	a.fails("", "serve", "remove", "a")
+	if audited(a) {
+		t.Error("the audit log says that the last core machine was removed")
+	}
 
-	stolen.with().Start(t)
-	stolen.await("was removed from the cluster", stolen.log)
-	stolen.publish(a.userToken(), "stolen", "503 Service Unavailable")
+	// The command's own machine cannot record its removal any more.
+	b := newHost(t, "b").start("--join", a.run("serve", "invite"))
+	c := newHost(t, "c").start("--join", a.run("serve", "invite"))
+	c.prints("any one core node", "status")
+	a.run("serve", "remove", "a")
+	if !audited(b) {
+		t.Error("the audit log lacks the removal")
+	}
 }
 
 func TestReplaceCANeverReturnsToTheOldOne(t *testing.T) {
