@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/fleet/serve/enroll"
 	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -76,6 +77,22 @@ func TestOlderMachineStopsOnlyPruning(t *testing.T) {
 	}
 }
 
+func TestTheLaterKnowledgeOfAMachineCounts(t *testing.T) {
+	plain := settingsOf(t, "--backup-to /backups")
+	encrypted := settingsOf(t, "--backup-to /backups --backup-encrypt-to "+recipient)
+	others := peers{"b": {HeardSettings: enroll.HeardSettings{Settings: encrypted, Version: 20}}}
+
+	others.learn(map[string]enroll.HeardSettings{"b": {Settings: plain, Version: 10}})
+	if others.checkStore(plain) == nil {
+		t.Error("what another machine heard earlier has replaced what this one knows")
+	}
+
+	others.learn(map[string]enroll.HeardSettings{"b": {Settings: plain, Version: 30}})
+	if err := others.checkStore(plain); err != nil {
+		t.Errorf("a difference that has ended still stops the backups: %v", err)
+	}
+}
+
 // fakeOperator responds with a status that a test can replace.
 type fakeOperator struct {
 	rpc.OperatorClient
@@ -108,8 +125,10 @@ func TestLongPruneHoldIsAProblem(t *testing.T) {
 			p.cfg.Backup.Keep = tc.keep
 			core := &fakeOperator{}
 			core.status.Store(statusOf(own, tc.other))
-			watch, err := newPeerWatch(p, own, core, slog.New(slog.DiscardHandler))
+			watch, err := newPeerWatch(p, own, slog.New(slog.DiscardHandler))
 			succeed(t, err)
+			watch.core = core
+			watch.askOthers = func(context.Context, []string, []string) ([]map[string]enroll.HeardSettings, error) { return nil, nil }
 
 			var held lastError
 			go watch.run(t.Context(), &held)

@@ -201,13 +201,15 @@ func (s *server) start(ctx context.Context) (err error) {
 		if err := s.addWebhookSecret(s.settings); err != nil {
 			return err
 		}
+		if s.peers, err = newPeerWatch(s.parts, s.settings, s.log); err != nil {
+			return err
+		}
 		if err := s.startCore(ctx, member.ca.Load); err != nil {
 			return err
 		}
 		member.core = rpc.NewOperatorClient(s.operatorConn)
-		if s.peers, err = newPeerWatch(s.parts, s.settings, rpc.NewOperatorClient(s.operatorConn), s.log); err != nil {
-			return err
-		}
+		s.peers.core = member.core
+		s.peers.askOthers = s.askForSettings
 		if err := member.finish(); err != nil {
 			return err
 		}
@@ -267,6 +269,7 @@ func (s *server) startCore(ctx context.Context, ca func() *pki.CA) error {
 		Keys:                func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
 		CheckAccessSettings: s.checkJoiningSettings,
 		TokenKeys:           s.tokenKeys, AdminKeys: s.adminKeys,
+		Heard: s.peers.heard,
 	}
 	if joins.Credentials, err = pki.Load(cfg.TLS, log); err != nil {
 		return err

@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,12 +15,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-const (
-	// pullKeysEvery is how long a running machine may take to follow a step of a rotation.
-	pullKeysEvery = 5 * time.Second
-	// pullKeysTimeout is how long a core machine that does not respond delays a start or a step.
-	pullKeysTimeout = 3 * time.Second
-)
+// pullKeysEvery is how long a running machine may take to follow a step of a rotation.
+const pullKeysEvery = 5 * time.Second
 
 // A keyFollower keeps a machine's keys of one purpose at the highest version that a core machine has.
 type keyFollower struct {
@@ -123,32 +117,10 @@ func (f *keyFollower) fetchOffers(ctx context.Context) ([]keyOffer, error) {
 	if err != nil || len(m.Peers) == 0 {
 		return nil, err
 	}
-	ca, err := os.ReadFile(m.keyPath(pki.FileCA))
-	if err != nil {
-		return nil, err
-	}
-	credentials, err := pki.Load(m.certificateDir(m.Role), nil)
-	if err != nil {
-		return nil, err
-	}
 
-	ctx, cancel := context.WithTimeout(ctx, pullKeysTimeout)
-	defer cancel()
-	peers := m.Peers
-	if addresses := f.addresses.Load(); addresses != nil {
-		peers = addresses.Expand(peers)
+	call := func(ctx context.Context, address string, pins enroll.Pins, caller *pki.Credentials) (keyOffer, error) {
+		keys, err := enroll.TokenKeys(ctx, address, pins, caller, enroll.KeysRequest{Purpose: f.Purpose()})
+		return keyOffer{keys, address}, err
 	}
-
-	offers := make([]keyOffer, len(peers))
-	var asking sync.WaitGroup
-	for i, address := range peers {
-		asking.Go(func() {
-			if keys, err := enroll.TokenKeys(ctx, address, enroll.PinsOf(ca), credentials, enroll.KeysRequest{Purpose: f.Purpose()}); err == nil {
-				offers[i] = keyOffer{keys, address}
-			}
-		})
-	}
-	asking.Wait()
-
-	return slices.DeleteFunc(offers, func(offer keyOffer) bool { return offer.address == "" }), nil
+	return askPeers(ctx, m, f.addresses.Load(), m.Peers, call)
 }

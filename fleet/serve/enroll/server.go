@@ -34,9 +34,10 @@ type request struct {
 	AccessSettings access.Set `json:"guards,omitempty"` // of a joining machine; empty: they are not checked
 
 	// If one of these is set, the other fields are not used.
-	TokenKeys *KeysRequest `json:"token_keys,omitempty"`
-	AdminKeys *KeysRequest `json:"admin_keys,omitempty"`
-	CAs       bool         `json:"cas,omitempty"`
+	TokenKeys  *KeysRequest `json:"token_keys,omitempty"`
+	AdminKeys  *KeysRequest `json:"admin_keys,omitempty"`
+	CAs        bool         `json:"cas,omitempty"`
+	SettingsOf []string     `json:"settings_of,omitempty"` // names of core machines
 }
 
 type response struct {
@@ -46,6 +47,10 @@ type response struct {
 
 	TokenKeys *tokenkey.Keys `json:"token_keys,omitempty"`
 	CAs       []byte         `json:"cas,omitempty"`
+
+	SettingsOf map[string]HeardSettings `json:"settings_of,omitempty"`
+	// SettingsRefused tells a refusal from the error of a server that does not know the request.
+	SettingsRefused bool `json:"settings_refused,omitempty"`
 }
 
 // A Grant is what a member gets.
@@ -68,6 +73,8 @@ type Server struct {
 	Life                time.Duration // of certificates
 
 	TokenKeys, AdminKeys KeyKeeper
+	// Heard returns what this machine knows of the settings of another core machine.
+	Heard func(name string) HeardSettings
 }
 
 // Extension returns the server as a protocol of core's port.
@@ -114,6 +121,8 @@ func (s *Server) serve(ctx context.Context, conn *tls.Conn) {
 		res.TokenKeys, err = s.tokenKeys(ctx, s.TokenKeys, *req.TokenKeys, caller)
 	case req.AdminKeys != nil:
 		res.TokenKeys, err = s.tokenKeys(ctx, s.AdminKeys, *req.AdminKeys, caller)
+	case len(req.SettingsOf) > 0:
+		res = s.peerSettings(req.SettingsOf, caller)
 	case req.CAs:
 		res.CAs = s.CA().CertPEM() // no secret: the handshake has sent them too
 	default:

@@ -236,3 +236,28 @@ func TestGuardsOutlastTheMachineThatDiffers(t *testing.T) {
 		}
 	}
 }
+
+func TestReturningMachineLearnsWhatItHasMissed(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	folder := t.TempDir()
+	machine := func(name string) *host { return newHost(t, name, "--backup-to", folder, "--backup-every", "1s") }
+	changed := machine("a")
+	witness := machine("b")
+	absent := machine("c")
+	startCluster(changed, witness, absent)
+
+	absent.Kill()
+	changed.Stop(rig.Timeout)
+	changed.start("--backup-encrypt-to", recipient)
+	witness.await("stores no backups, because a encrypts them", witness.log)
+	changed.Stop(rig.Timeout) // unlike a kill, this withdraws its report at once
+	before := absent.storedBackups()
+
+	absent.start()
+
+	absent.await("stores no backups, because a encrypts them", absent.log)
+	if stored := absent.storedBackups() - before; stored > 0 {
+		t.Errorf("the machine that has returned has stored %d readable backups", stored)
+	}
+}
