@@ -52,7 +52,7 @@ func TestFramesAndHeadersAreNoWords(t *testing.T) {
 		"numbered":            "1. zounds\n2. gadzooks\n3. egad\n",
 		"numbered, Chinese":   "1、zounds\n2、gadzooks\n3、egad\n",
 	} {
-		if words, output := wordsOf(t, "t.csv", body); words != "zounds/gadzooks/egad" || output == "" || strings.Contains(output, "warning") != (name == "groups") {
+		if words, output := wordsOf(t, "t.csv", body); words != "zounds/gadzooks/egad" || output == "" || strings.Contains(output, "warning") {
 			t.Errorf("%s: %q; %s", name, words, output)
 		}
 	}
@@ -83,8 +83,8 @@ func TestIneffectiveListIsReported(t *testing.T) {
 		"id,word,level\n":                                     "no entries",
 		"id,level\n1,2\n2,2\n":                                "no column has the words",
 		"[]\n":                                                "no entries",
-		"zounds: an oath\ngadzooks: a curse\n":                "2 of 2 entries look like rows or code",
-		"<w>zounds</w>\n<w>egad</w>\n":                        "look like rows or code",
+		"zounds: an oath\ngadzooks: a curse\n":                `whether the words are the keys "zounds", "gadzooks"`,
+		"<w>zounds</w>\n<w>egad</w>\n":                        "a web page or XML",
 		"zounds egad gadzooks forsooth marry prithee alack\n": "look like rows or code",
 		"zounds\n2. gadzooks\negad\n":                         `:3: warning: "2. gadzooks" is found only with its number`,
 		"zounds\negad\nアホ\u3000match=exact\n":                 "options need a tab",

@@ -16,8 +16,8 @@ import (
 )
 
 // tidy converts a file that was saved or exported in another format into an ordinary
-// list. It handles separators, quotes, bullets, numbers, several words in one line, tables
-// and JSON. notes say what was removed. Words keep their line numbers, unless a line
+// list. It handles separators, quotes, bullets, numbers, several words in one line, tables,
+// JSON and YAML. notes say what was removed. Words keep their line numbers, unless a line
 // with several words is split.
 //
 // Only commands that read files of users do this. The result is what gets compiled, so
@@ -51,6 +51,10 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 	}
 
 	lines := strings.Split(string(text), "\n")
+	if err := checkMarkup(lines); err != nil {
+		return nil, nil, err
+	}
+
 	jsonWordsByLine, jsonNotes, err := fromJSON(string(text), lines)
 	if err != nil {
 		return nil, nil, err
@@ -58,12 +62,20 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 	notes = append(notes, jsonNotes...)
 
 	s := newDraft(lines)
-	if note := s.readTable(); note != "" {
+	yamlNote, err := s.readYAML()
+	if err != nil {
+		return nil, nil, err
+	}
+
+	if yamlNote != "" {
+		notes = append(notes, yamlNote)
+	} else if note := s.readTable(); note != "" {
 		notes = append(notes, note)
 	} else {
 		// Each step gets the indexes of the lines with words, and returns a note if it changes them.
+		s.isSpreadsheet = slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(path)))
 		steps := []func([]int) string{s.splitLongLines, s.removeBullets, s.removeNumbers, s.removeSeparators, s.removeQuotes, s.keepFirstColumn}
-		if ext := strings.ToLower(filepath.Ext(path)); ext == ".csv" || ext == ".tsv" {
+		if s.isSpreadsheet {
 			steps = append(steps, s.removeHeader)
 		}
 		wordLines := s.entries()
@@ -275,6 +287,7 @@ func (s *draft) removeQuotes(wordLines []int) string {
 	for _, i := range wordLines {
 		lines[i], _ = unquote(lines[i])
 	}
+	s.wasQuoted = true
 	return "quotes around the words are ignored"
 }
 
@@ -303,7 +316,11 @@ func (s *draft) keepFirstColumn(wordLines []int) string {
 		// It is a table if nearly all rows have the same number of cells, and more than one.
 		delete(sampleByWidth, 1)
 		for width, model := range sampleByWidth {
-			if !nearlyAll(rowsByWidth[width], len(rows)) || !lastColumnRepeats(lines, rows, separator) {
+			if !nearlyAll(rowsByWidth[width], len(rows)) {
+				continue
+			}
+			if !lastColumnRepeats(lines, rows, separator) {
+				s.suspectColumns(rows, separator)
 				continue
 			}
 
@@ -323,20 +340,22 @@ func (s *draft) keepFirstColumn(wordLines []int) string {
 	return ""
 }
 
-// lastColumnRepeats reports whether the texts in the last column are repeated or numbers. That is
+// lastColumnRepeats reports whether the texts in the last column are repeated, numbers or names of groups. That is
 // typical of columns with severities and categories, but not of phrases with a comma.
 func lastColumnRepeats(lines []string, wordLines []int, separator rune) bool {
 	seen := map[string]bool{}
 	numbers := 0
+	allNamed := true
 	for _, i := range wordLines {
 		row := cells(lines[i], separator)
 		cell := row[len(row)-1]
 		seen[cell] = true
+		allNamed = allNamed && isGroupName(cell)
 		if strings.IndexFunc(cell, func(r rune) bool { return !unicode.IsDigit(r) && r != '.' }) < 0 {
 			numbers++
 		}
 	}
-	return len(seen)*2 <= len(wordLines) || nearlyAll(numbers, len(wordLines))
+	return allNamed || len(seen)*2 <= len(wordLines) || nearlyAll(numbers, len(wordLines))
 }
 
 // plainEnds are characters that are probably not part of a word if they are at its ends.

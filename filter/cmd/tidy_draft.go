@@ -13,6 +13,9 @@ type draft struct {
 	options map[int]string // by the index of the line; with their tab, and a comment
 	guessed []string       // the cells of a column that only its position has chosen
 
+	isSpreadsheet bool // by the file's extension
+	wasQuoted     bool // each line was one text in quotes, so it has no columns
+
 	rival    rival // another column that may have the words instead
 	warnings []string
 }

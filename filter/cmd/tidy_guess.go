@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/barrage-im/barrage/filter"
 )
@@ -25,8 +26,8 @@ func checkGuess(words []string, remedy string) error {
 // nameTheColumn is the remedy for a table whose words have no clear place.
 const nameTheColumn = `add a header that names their column "word"`
 
-// minRivalRows is the number of rows from which a column without repeats cannot be one of categories.
-const minRivalRows = 10
+// minSpacedRows is the number of lines such as "one, two" from which they cannot all be phrases by chance.
+const minSpacedRows = 10
 
 // plainWords matches one or two words. Descriptions, times, ids and masked replacements do not match.
 var plainWords = regexp.MustCompile(`^[\pL\pM'’-]+( [\pL\pM'’-]+)?$`)
@@ -39,6 +40,10 @@ type rival struct {
 
 // guessColumn records that only its position has chosen a column, and looks for a rival. header may be empty.
 func (s *draft) guessColumn(header row, rows []row, chosen int) {
+	// Forget what another separator has suggested.
+	s.guessed = nil
+	s.rival = rival{}
+
 	width := 0
 	for _, r := range rows {
 		width = max(width, len(r.cells))
@@ -58,24 +63,67 @@ func (s *draft) guessColumn(header row, rows []row, chosen int) {
 				words = append(words, cell)
 			}
 		}
-		if rarelyRepeat(countDistinct(words), len(rows)) {
+		if rarelyRepeat(countDistinct(words), len(rows)) && slices.ContainsFunc(words, func(word string) bool { return !isGroupName(word) }) {
 			s.rival = rival{column, words}
 			return
 		}
 	}
 }
 
-// checkRival refuses a table with two columns that could have the words. In a short table, categories may differ by
-// chance, so it only warns.
-func (s *draft) checkRival() error {
-	switch r := s.rival; {
-	case len(r.words) >= minRivalRows:
-		return fmt.Errorf("it is not clear whether the words are %s, or %s in column %d; %s, or write one word per line",
-			quoteSample(s.guessed), quoteSample(r.words), r.column+1, nameTheColumn)
-	case len(r.words) > 0:
-		s.warnings = append(s.warnings, fmt.Sprintf("warning: column %d (%s) is not used; if it has the words, %s", r.column+1, quoteSample(r.words), nameTheColumn))
+// suspectColumns records the second column as a rival of the first, in lines that all have the same number of separators.
+// A few lines that are punctuated like prose, such as "well, well", are phrases.
+func (s *draft) suspectColumns(rows []int, separator rune) {
+	isProse := !strings.ContainsRune(",;|", separator) || // the separators of other scripts need no space
+		!slices.ContainsFunc(rows, func(i int) bool { return !strings.Contains(s.lines[i], string(separator)+" ") })
+	if s.wasQuoted || isProse && len(rows) < minSpacedRows && !s.isSpreadsheet {
+		return
 	}
-	return nil
+
+	s.rival = rival{column: 1}
+	s.guessed = nil
+	for _, i := range rows {
+		r := row{cells: cells(s.lines[i], separator)}
+		s.guessed = append(s.guessed, r.cell(0))
+		s.rival.words = append(s.rival.words, r.cell(1))
+	}
+
+	// Numbers such as 1,000 and emoticons such as ;-) have no columns.
+	if !slices.ContainsFunc(s.guessed, hasLetter) && !slices.ContainsFunc(s.rival.words, hasLetter) {
+		s.rival = rival{}
+		s.guessed = nil
+	}
+}
+
+func hasLetter(text string) bool { return strings.ContainsFunc(text, unicode.IsLetter) }
+
+// checkRival refuses a table with two columns that could have the words.
+func (s *draft) checkRival() error {
+	if len(s.rival.words) == 0 {
+		return nil
+	}
+	return fmt.Errorf("it is not clear whether the words are %s, or %s in column %d; %s, or write one word per line; %s",
+		quoteSample(s.guessed), quoteSample(s.rival.words), s.rival.column+1, nameTheColumn, keepAsWritten)
+}
+
+// groupNames matches the usual names of whole lists, of categories and of severities, in lower case and without gaps.
+var groupNames = regexp.MustCompile(`(words|wordlist)$|^(list|data|items|entries|values|rows|records|results?|bad|banned|blocked|forbidden|block|deny|` +
+	`mild|moderate|medium|strong|severe|low|high|general|other|(level|tier|severity)\d|` +
+	`(insult|slur|swear|curse|threat|ad|drug|scam)s?|spam|abuse|hate|racism|sexual|adult|violence|politics|gambling|offensive|` +
+	`english|german|french|spanish|portuguese|russian|arabic|chinese|japanese|korean)$`)
+
+// isGroupName reports whether a name is evidence that it labels words, instead of being one.
+func isGroupName(name string) bool {
+	return isNumber(name) || languageName.MatchString(name) || indexOfName([]string{name}, wordNames) == 0 ||
+		groupNames.MatchString(strings.ToLower(nameGaps.Replace(name)))
+}
+
+// unknownGroups returns those of names that may be words. No shape tells categories, as in {"mild": ["a", "b"]}, from words
+// with their variants, as in {"a": ["aa", "4"]}. Only the name does, unless a file has a single group with many words.
+func unknownGroups(names []string, groupCount, wordCount int) []string {
+	if groupCount == 1 && wordCount >= manyInOne {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(names), isGroupName)
 }
 
 // rarelyRepeat reports whether more than three quarters of some texts are distinct.

@@ -49,7 +49,7 @@ func TestClearListIsRead(t *testing.T) {
 		"lexicon":                {lexicon("egad", "[2040, 7]"), "egad/zounds0/"},
 		"lexicon with a keyword": {lexicon("profanity", "[2040]"), "profanity/zounds0/"},
 		"languages":              {`{"en":["zounds"],"pt-BR":["egad"]}`, "zounds/egad"},
-		"groups that overlap":    {`{"old":["zounds","egad","alack"],"mild":["zounds","drat","darn"]}`, "zounds/egad/alack/"},
+		"groups that overlap":    {`{"strong":["zounds","egad","alack"],"mild":["zounds","drat","darn"]}`, "zounds/egad/alack/"},
 		"one wrapped record":     {`{"rows":[{"word":"zounds"}]}`, "zounds"},
 		"named numbers":          {`{"words":[1488,8814]}`, "1488/8814"},
 		"words with fields":      {`{"zounds":{"n":1,"by":"ann"},"egad":{"n":2,"by":"bob"}}`, "zounds/egad"},
@@ -78,13 +78,10 @@ func TestCommandsShowFirstWords(t *testing.T) {
 
 func TestWhatIsLeftOutIsNamed(t *testing.T) {
 	for body, want := range map[string]string{
-		`{"zounds":["z0unds","zoundz"],"egad":["3gad"]}`:                       `warning: the names "zounds", "egad" are taken for groups, and are not in the list; if they are words too`,
-		"{\"zounds\":[\"z0unds\",\"zoundz\"]}\n{\"egad\":[\"3gad\",\"eg4d\"]}": `warning: the names "zounds", "egad"`,
-		`{"words":["zounds"],"phrases":["odds bodkins"]}`:                      `ignored: "phrases"`,
-		`[{"word":"zounds","variants":["z0unds"]}]`:                            `ignored: "variants"`,
-		`{"zounds":true,"thankee":false}`:                                      `warning: "thankee" would be found in spite of the value false`,
-		"word,phrase,level\nzounds,,1\n,odds bodkins,2\negad,,1\n":             "warning: 1 row without a word in column 1, first on line 4",
-		"ann,zounds,1\nbob,egad,2\ncyd,drat,1\n":                               `warning: column 2 ("zounds", "egad", "drat") is not used`,
+		`{"words":["zounds"],"phrases":["odds bodkins"]}`:          `ignored: "phrases"`,
+		`[{"word":"zounds","variants":["z0unds"]}]`:                `ignored: "variants"`,
+		`{"zounds":true,"thankee":false}`:                          `warning: "thankee" would be found in spite of the value false`,
+		"word,phrase,level\nzounds,,1\n,odds bodkins,2\negad,,1\n": "warning: 1 row without a word in column 1, first on line 4",
 	} {
 		words, output := wordsOf(t, "t.txt", body)
 
@@ -144,7 +141,7 @@ func TestClearGroupsNeedNoWarning(t *testing.T) {
 	} {
 		words, output := wordsOf(t, "t.txt", body)
 
-		if words == "" || strings.Contains(output, "taken for groups") {
+		if words == "" || strings.Contains(output, "warning") {
 			t.Errorf("%q: got %q; %s", body, words, output)
 		}
 	}

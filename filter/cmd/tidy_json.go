@@ -58,11 +58,17 @@ func fromJSON(text string, lines []string) (words map[int][]string, notes []stri
 		return nil, nil, err
 	}
 
-	return found.byLine, found.notes(lines), nil
+	if names := found.unlistedGroups(lines); len(names) > 0 {
+		return nil, nil, fmt.Errorf("the list is JSON, but it is not clear whether the names %s are words or categories; "+
+			"if they are words, add each on a line after the JSON (jq -r 'keys[]' prints them from the original file); "+
+			"if not, extract the arrays with jq '[.[] | arrays[]]', or write one word per line", quoteSome(names))
+	}
+
+	return found.byLine, found.notes(), nil
 }
 
-// notes say what was read, and what was left out. lines are the list's lines outside the JSON.
-func (w *jsonWords) notes(lines []string) []string {
+// notes say what was read, and what was left out.
+func (w *jsonWords) notes() []string {
 	if w.valueCount == 0 {
 		return nil
 	}
@@ -76,20 +82,17 @@ func (w *jsonWords) notes(lines []string) []string {
 	}
 	notes := []string{note}
 
-	if missing := w.unlistedGroups(lines); len(missing) > 0 {
-		notes = append(notes, fmt.Sprintf("warning: the names %s are taken for groups, and are not in the list; "+
-			"if they are words too, add each on a line after the JSON (jq -r 'keys[]' prints them from the original file)", quoteSome(missing)))
-	}
 	if len(w.disabled) > 0 {
 		notes = append(notes, fmt.Sprintf("warning: %s would be found in spite of the value false; remove the words that are allowed", quoteSome(w.disabled)))
 	}
 	return notes
 }
 
-// unlistedGroups returns the names of groups that are not in the list as words. No shape tells categories, as in
-// {"mild": ["a", "b"], …}, from words with their variants, as in {"a": ["aa", "4"], …}.
+// unlistedGroups returns the names of groups that may be words, but are not in the list. lines are the list's lines
+// outside the JSON.
 func (w *jsonWords) unlistedGroups(lines []string) []string {
-	if len(w.groupOrder) < 2 { // a single array is only wrapped, as in {"data": […]}
+	names := unknownGroups(w.groupOrder, len(w.groupOrder), w.wordCount)
+	if len(names) == 0 {
 		return nil
 	}
 
@@ -103,7 +106,7 @@ func (w *jsonWords) unlistedGroups(lines []string) []string {
 			listed[word] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(w.groupOrder), func(name string) bool { return listed[name] || listed[markEscaper.Replace(name)] })
+	return slices.DeleteFunc(names, func(name string) bool { return listed[name] || listed[markEscaper.Replace(name)] })
 }
 
 // allowNames are parts of the names under which lists keep their innocent words.
@@ -140,11 +143,8 @@ func appendReported(list []string, text string) []string {
 	return append(list, text)
 }
 
-// noteGroups records the names of arrays of words, unless they are clearly not words themselves.
+// noteGroups records the names of arrays of words, unless they hold records.
 func (w *jsonWords) noteGroups(arrays []*node) {
-	if areLanguages(arrays) {
-		return
-	}
 	for _, array := range arrays {
 		if !w.groups[array.name] && !slices.ContainsFunc(array.children, isRecord) {
 			w.groups[array.name] = true
