@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -64,6 +65,10 @@ func (o *bootstrapFlags) Validate() error {
 }
 
 func (o *bootstrapFlags) apiServers() (map[string]string, error) {
+	if err := config.CheckPairs(o.APIServer); err != nil {
+		return nil, ops.Usagef("--api-server: %w", err)
+	}
+
 	servers := map[string]string{}
 	for _, pair := range o.APIServer {
 		cluster, address, _ := strings.Cut(pair, "=")

@@ -109,6 +109,9 @@ func (o *options) load(root *cli.Command, call *cli.Call) (cfg any, settings []c
 		err = fmt.Errorf("unexpected argument %q", extra[0])
 	}
 
+	for _, text := range config.Warnings(cfg, given, os.Environ(), origins) {
+		call.Warnf("%s", text)
+	}
 	if origins != nil {
 		settings = config.Settings(cfg, origins)
 	}

@@ -202,6 +202,9 @@ func (p Path) start(ctx context.Context, call *Call, args []string) error {
 		if call.ConfigFile, err = p.Command().ImportEnvFile(call, given); err == nil {
 			call.Origins, err = config.Fill(options, given, os.Environ())
 		}
+		for _, text := range config.Warnings(options, given, os.Environ(), call.Origins) {
+			call.Warnf("%s", text)
+		}
 	case action.lenient:
 		err = config.SetLeniently(options, given)
 	default:

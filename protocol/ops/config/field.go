@@ -138,6 +138,11 @@ func (f field) list() bool {
 	return f.value.Kind() == reflect.Slice && f.value.Type().Elem().Kind() == reflect.String
 }
 
+// isPairs reports whether the field is a map that flags and variables write as k=v,k=v.
+func (f field) isPairs() bool {
+	return f.value.Kind() == reflect.Map && f.value.Type().Elem().Kind() != reflect.Struct
+}
+
 func (f field) isBool() bool { return f.value.Kind() == reflect.Bool }
 
 // setText sets the field from a flag or a variable.
@@ -145,7 +150,7 @@ func (f field) setText(text string) error {
 	switch {
 	case f.list():
 		return f.setList(text)
-	case f.value.Kind() == reflect.Map && f.value.Type().Elem().Kind() != reflect.Struct:
+	case f.isPairs():
 		return f.setMap(text)
 	case f.value.Kind() == reflect.Slice || f.value.Kind() == reflect.Map:
 		return f.setYAML(text)

@@ -149,9 +149,10 @@ func isFlag(arg string, names []string) bool {
 }
 
 // Set fills opts from flags alone, and validates it as Load does. It is for commands that
-// are not servers.
+// are not servers, so it also refuses what Warnings describes.
 func Set(opts any, given Given) error {
-	problems := loadFlags(fieldsOf(opts), given, Origins{})
+	fields := fieldsOf(opts)
+	problems := append(loadFlags(fields, given, Origins{}), checkFlagPairs(fields, given)...)
 	if len(problems) == 0 {
 		problems = validate(reflect.ValueOf(opts), "")
 	}
@@ -162,7 +163,12 @@ func Set(opts any, given Given) error {
 // flag may be repeated, and is then set to each value in turn. A switch may also be
 // written as 1 or 0, and an integer as in Go, such as 10_000.
 func SetLeniently(opts any, given Given) error {
-	for _, f := range fieldsOf(opts) {
+	fields := fieldsOf(opts)
+	if err := errors.Join(checkFlagPairs(fields, given)...); err != nil {
+		return err
+	}
+
+	for _, f := range fields {
 		for _, text := range given[f.flag()] {
 			if b, err := strconv.ParseBool(text); err == nil && f.isBool() {
 				text = strconv.FormatBool(b)

@@ -140,6 +140,9 @@ func (s *settings) keyValues(name, text string) map[string]string {
 			s.problems = append(s.problems, name+" contains a part that is not name=value with special characters escaped by %; ignoring that part")
 			continue
 		}
+		if earlier, repeated := keyValues[k]; repeated && earlier != value {
+			s.problems = append(s.problems, fmt.Sprintf("%s: %.80q has different values; keep one (the last one is used)", name, k))
+		}
 		keyValues[k] = value
 	}
 	return keyValues
