@@ -25,6 +25,7 @@ type importOptions struct {
 	UserPrefix string `yaml:"user_prefix" value:"TEXT" help:"put this before each user id, so that the file's users stay apart from yours; use the same one when you repeat an import"`
 	Offset     string `yaml:"offset" value:"DURATION" help:"add this to each position, such as 45m or -1.5s; use the same one when you repeat an import"`
 	Video      string `yaml:"video" value:"ID" help:"from a dump of DPlayer's server, import only the video with this danmaku.id"`
+	AllowEmpty bool   `yaml:"allow_empty" help:"accept an empty file, such as the export of a track without comments"`
 }
 
 func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
@@ -113,8 +114,8 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	if err == nil && b.err != nil {
 		err = fmt.Errorf("%s: %w", name, b.err)
 	}
-	if err == nil && o.Video != "" && r.Imported+r.Duplicates+r.Skipped.Sum() == 0 {
-		err = fmt.Errorf("%s has no comments of the video %.200q; --video takes a value of the field player", name, o.Video)
+	if err == nil && r.Imported+r.Duplicates+r.Skipped.Sum() == 0 {
+		err = o.checkNoComments(call, name, b.blank)
 	}
 	if err == nil && b.truncated {
 		call.Warnf("%s is not complete: its end is missing", name)
@@ -127,14 +128,33 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	return err
 }
 
+// checkNoComments decides about a file in which no comment was found. That is a success only if the file or the user
+// says that the video has none. A blank file says nothing: a failed download leaves one too.
+func (o *importOptions) checkNoComments(call *cli.Call, name string, blank bool) error {
+	switch {
+	case o.Video != "":
+		return fmt.Errorf("%s has no comments of the video %.200q; --video takes a value of the field player", inputName(name), o.Video)
+	case o.AllowEmpty: // the user expects it
+	case blank:
+		return fmt.Errorf("%s is empty; download or export it again, or add --allow-empty if the video has no comments", inputName(name))
+	default:
+		call.Warnf("%s has no comments; if the video should have some, check its id and download the file again", inputName(name))
+	}
+	return nil
+}
+
+// inputName returns what messages call a file argument.
+func inputName(name string) string {
+	if name == "-" {
+		return "the input"
+	}
+	return name
+}
+
 // showSample prints the first comments on standard error, so that the user can see whether the fields were understood.
 func showSample(call *cli.Call, name string, sample []comments.Comment) {
-	if name == "-" {
-		name = "the input"
-	}
-
 	call.Progressf("")
-	_, _ = fmt.Fprintf(call.Err, "%s begins with:\n", name)
+	_, _ = fmt.Fprintf(call.Err, "%s begins with:\n", inputName(name))
 	for _, c := range sample {
 		_, _ = fmt.Fprintf(call.Err, "  at %v, by %s: %.60q\n", time.Duration(c.AtMS)*time.Millisecond, c.User, c.Text)
 	}

@@ -28,3 +28,36 @@ func TestImportShowsFirstComments(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestImportWithoutComments(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"imported":0,"done":0}`)
+	}))
+	defer server.Close()
+
+	for _, c := range []struct {
+		file, flag string
+		fails      bool
+		want       string
+	}{
+		{`{"code":-404,"data":[]}`, "", true, "-404"},
+		{`{"code":-404,"data":[]}`, "--allow-empty", true, "-404"},
+		{"", "", true, "--allow-empty"},
+		{"\n \n", "", true, "--allow-empty"},
+		{"", "--allow-empty", false, ""},
+		{`{"code":0,"data":[]}`, "", false, "warning: the input has no comments"},
+		{"<i></i>", "", false, "warning: the input has no comments"},
+	} {
+		args := strings.Fields("import video:1 - --token a.b.c --server " + server.URL + " " + c.flag)
+
+		var output bytes.Buffer
+		err := Command().RunWithInput(t.Context(), args, strings.NewReader(c.file), io.Discard, &output)
+		if err != nil {
+			output.WriteString(err.Error())
+		}
+
+		if (err != nil) != c.fails || !strings.Contains(output.String(), c.want) {
+			t.Errorf("%q %s: got %q, %v; want %q, failure: %t", c.file, c.flag, output.String(), err, c.want, c.fails)
+		}
+	}
+}

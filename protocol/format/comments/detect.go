@@ -53,6 +53,9 @@ func detect(sample []byte) (format, error) {
 		return &xmlFormat{}, nil
 	}
 
+	if err := checkResponse(sample); err != nil {
+		return nil, err
+	}
 	for _, f := range foreignFormats {
 		if f.mark.Match(sample) {
 			return nil, fmt.Errorf("unsupported format: the file has %s; convert it to JSON Lines with at_ms and text in each line", f.name)
