@@ -80,7 +80,7 @@ func connect(ctx context.Context, cfg *tls.Config, address string) error {
 func TestRunbookRotatesCAWithoutDowntime(t *testing.T) {
 	need.Tier(t, need.Slow)
 	need.Program(t, "sh")
-	steps := guide.Read(t, "../../../docs/runbooks/replace-authority.md").In("sh")
+	steps := guide.Read(t, "../../../docs/runbooks/replace-authority.md").Under("With separate processes").In("sh")
 	if len(steps) != 3 {
 		t.Fatalf("the runbook has %d steps", len(steps))
 	}
