@@ -43,6 +43,10 @@ func (s *composeService) barrage(command string) string {
 	return "docker compose exec barrage /" + command
 }
 
+func (s *composeService) step(t *testing.T, name string) string {
+	return s.manual.runbook.Named(t, name+"-compose")
+}
+
 // writeFiles does what an operator does in an editor. variable is a further line of serve.env.
 func (s *composeService) writeFiles(t *testing.T, variable string) {
 	image := "barrage:1.2.3"
@@ -80,8 +84,9 @@ func (s *composeService) install(t *testing.T, lastRelease bool) {
 	s.up(t, "")
 }
 
-func (s *composeService) saveKeys(t *testing.T) {
-	s.run(t, s.manual.says(t, "docker compose cp barrage:/data/keys ."))
+func (s *composeService) saveKeys(t *testing.T) string {
+	s.run(t, "rm -rf keys; "+s.manual.says(t, "docker compose cp barrage:/data/keys ."))
+	return "keys"
 }
 
 func (s *composeService) stop(t *testing.T) { s.run(t, s.manual.says(t, "docker compose down")) }

@@ -20,12 +20,15 @@ type service interface {
 	host() *vm
 	// barrage returns the shell command that runs a command of the guide on this machine.
 	barrage(command string) string
+	// step returns this machine's variant of a code block of the runbook replace-authority.
+	step(t *testing.T, name string) string
 
 	found(t *testing.T)
 	join(t *testing.T, token string)
 	// install switches to the last release or to the current program, and restarts the server.
 	install(t *testing.T, lastRelease bool)
-	saveKeys(t *testing.T)
+	// saveKeys replaces the operator's copy of the keys, and returns its path on the machine.
+	saveKeys(t *testing.T) (dir string)
 	stop(t *testing.T)
 	// wipe removes the data of a stopped server.
 	wipe(t *testing.T)
@@ -39,15 +42,16 @@ type service interface {
 type manual struct {
 	text      string // of the production guide
 	blocks    guide.Blocks
-	release   string // path of the last release's program
-	variables string // for serve.env
+	runbook   guide.Blocks // of replace-authority
+	release   string       // path of the last release's program
+	variables string       // for serve.env
 }
 
 // newManual builds the last release. It must be called before runIsolated too, because the build may need the network.
 func newManual(t *testing.T) *manual {
 	release, err := rig.OldProgram{Commit: rig.LastRelease, Main: ".", Tags: "devonly"}.Build()
 	succeed(t, err)
-	return &manual{text: read(t, guidePage), blocks: guide.Read(t, guidePage), release: release}
+	return &manual{text: read(t, guidePage), blocks: guide.Read(t, guidePage), runbook: guide.Read(t, authorityPage), release: release}
 }
 
 // says returns a command, after checking that the guide has it.
@@ -101,6 +105,8 @@ func (m *month) run() {
 		{"an upgrade, with one rollback", m.upgrade},
 		{"a key rotation", m.rotateKey},
 		{"a wiped machine", m.replaceMachine},
+		{"a new CA", m.replaceCA},
+		{"a new secret for webhooks", m.replaceWebhookSecret},
 		{"a restore", m.restore},
 	} {
 		m.t.Log(step.name)

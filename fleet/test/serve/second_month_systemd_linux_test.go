@@ -45,6 +45,8 @@ func (s *unitService) host() *vm { return s.vm }
 
 func (s *unitService) barrage(command string) string { return command }
 
+func (s *unitService) step(t *testing.T, name string) string { return s.manual.runbook.Named(t, name) }
+
 func (s *unitService) copyRelease(t *testing.T, lastRelease bool) {
 	execute(t, "install", s.manual.program(lastRelease), filepath.Join(s.root, "usr/local/bin/barrage"))
 	s.write(t, "root/barrage.service", s.manual.example(t, "systemd/barrage.service", lastRelease))
@@ -89,7 +91,10 @@ func (s *unitService) install(t *testing.T, lastRelease bool) {
 	s.awaitReady(t)
 }
 
-func (s *unitService) saveKeys(t *testing.T) { s.run(t, "cp -r /var/lib/barrage/keys /root/") }
+func (s *unitService) saveKeys(t *testing.T) string {
+	s.run(t, "rm -rf /root/keys; cp -r /var/lib/barrage/keys /root/")
+	return "/root/keys"
+}
 
 func (s *unitService) stop(t *testing.T) { s.run(t, "systemctl stop barrage") }
 

@@ -164,11 +164,11 @@ func needSystemd(t *testing.T) {
 }
 
 // startLoad lets a few clients chat. privateKey is the content of tokens.key.
-func startLoad(t *testing.T, trust *tls.Config, privateKey string, endpoint string) *rig.Load {
+func startLoad(t *testing.T, trust *tls.Config, privateKey string, endpoints ...string) *rig.Load {
 	key, _, err := token.ParsePrivate([]byte(privateKey))
 	succeed(t, err)
 
-	cluster := &rig.Cluster{Key: key, TokenTTL: time.Hour, Endpoints: []string{endpoint}}
+	cluster := &rig.Cluster{Key: key, TokenTTL: time.Hour, Endpoints: endpoints}
 	return rig.StartLoad(t, cluster, rig.LoadOptions{
 		Rooms: 2, PerRoom: 4, Interval: time.Second,
 		Configure: func(c *client.Config) { c.TLS = trust },
