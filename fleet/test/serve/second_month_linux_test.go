@@ -105,9 +105,9 @@ func (m *month) run() {
 		{"an upgrade, with one rollback", m.upgrade},
 		{"a key rotation", m.rotateKey},
 		{"a wiped machine", m.replaceMachine},
+		{"a restore", m.restore},
 		{"a new CA", m.replaceCA},
 		{"a new secret for webhooks", m.replaceWebhookSecret},
-		{"a restore", m.restore},
 	} {
 		m.t.Log(step.name)
 		step.run()

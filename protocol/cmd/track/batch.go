@@ -47,7 +47,6 @@ type batch struct {
 	changed   comments.Causes    // entries that were repaired so far
 	last      bool               // no batch follows
 	truncated bool               // the end of the file is missing
-	blank     bool               // the file has no content
 	err       error              // why the rest of the file cannot be read
 }
 
@@ -160,7 +159,7 @@ func (p *importPlan) fillBatches(r *comments.Reader, send func(*batch) bool) {
 	}
 
 	if flush(slices.Sorted(maps.Keys(pending))...) {
-		send(&batch{last: true, truncated: r.Truncated, blank: r.Blank, err: r.Err()})
+		send(&batch{last: true, truncated: r.Truncated, err: r.Err()})
 	}
 }
 

@@ -25,7 +25,6 @@ type importOptions struct {
 	UserPrefix string `yaml:"user_prefix" value:"TEXT" help:"put this before each user id, so that the file's users stay apart from yours; use the same one when you repeat an import"`
 	Offset     string `yaml:"offset" value:"DURATION" help:"add this to each position, such as 45m or -1.5s; use the same one when you repeat an import"`
 	Video      string `yaml:"video" value:"ID" help:"from a dump of DPlayer's server, import only the video with this danmaku.id"`
-	AllowEmpty bool   `yaml:"allow_empty" help:"accept an empty file, such as the export of a track without comments"`
 }
 
 func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
@@ -115,7 +114,7 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 		err = fmt.Errorf("%s: %w", name, b.err)
 	}
 	if err == nil && r.Imported+r.Duplicates+r.Skipped.Sum() == 0 {
-		err = o.checkNoComments(call, name, b.blank)
+		err = o.checkNoComments(call, name)
 	}
 	if err == nil && b.truncated {
 		call.Warnf("%s is not complete: its end is missing", name)
@@ -128,18 +127,14 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	return err
 }
 
-// checkNoComments decides about a file in which no comment was found. That is a success only if the file or the user
-// says that the video has none. A blank file says nothing: a failed download leaves one too.
-func (o *importOptions) checkNoComments(call *cli.Call, name string, blank bool) error {
-	switch {
-	case o.Video != "":
+// checkNoComments decides about a file in which no comment was found. An empty file is what a failed download leaves,
+// but it is also the export of a track without comments.
+func (o *importOptions) checkNoComments(call *cli.Call, name string) error {
+	if o.Video != "" {
 		return fmt.Errorf("%s has no comments of the video %.200q; --video takes a value of the field player", inputName(name), o.Video)
-	case o.AllowEmpty: // the user expects it
-	case blank:
-		return fmt.Errorf("%s is empty; download or export it again, or add --allow-empty if the video has no comments", inputName(name))
-	default:
-		call.Warnf("%s has no comments; if the video should have some, check its id and download the file again", inputName(name))
 	}
+
+	call.Warnf("%s has no comments; if the video should have some, check its id and download the file again", inputName(name))
 	return nil
 }
 

@@ -36,19 +36,17 @@ func TestImportWithoutComments(t *testing.T) {
 	defer server.Close()
 
 	for _, c := range []struct {
-		file, flag string
-		fails      bool
-		want       string
+		file  string
+		fails bool
+		want  string
 	}{
-		{`{"code":-404,"data":[]}`, "", true, "-404"},
-		{`{"code":-404,"data":[]}`, "--allow-empty", true, "-404"},
-		{"", "", true, "--allow-empty"},
-		{"\n \n", "", true, "--allow-empty"},
-		{"", "--allow-empty", false, ""},
-		{`{"code":0,"data":[]}`, "", false, "warning: the input has no comments"},
-		{"<i></i>", "", false, "warning: the input has no comments"},
+		{`{"code":-404,"data":[]}`, true, "-404"},
+		{"", false, "warning: the input has no comments"},
+		{"\n \n", false, "warning: the input has no comments"},
+		{`{"code":0,"data":[]}`, false, "warning: the input has no comments"},
+		{"<i></i>", false, "warning: the input has no comments"},
 	} {
-		args := strings.Fields("import video:1 - --token a.b.c --server " + server.URL + " " + c.flag)
+		args := strings.Fields("import video:1 - --token a.b.c --server " + server.URL)
 
 		var output bytes.Buffer
 		err := Command().RunWithInput(t.Context(), args, strings.NewReader(c.file), io.Discard, &output)
@@ -57,7 +55,7 @@ func TestImportWithoutComments(t *testing.T) {
 		}
 
 		if (err != nil) != c.fails || !strings.Contains(output.String(), c.want) {
-			t.Errorf("%q %s: got %q, %v; want %q, failure: %t", c.file, c.flag, output.String(), err, c.want, c.fails)
+			t.Errorf("%q: got %q, %v; want %q, failure: %t", c.file, output.String(), err, c.want, c.fails)
 		}
 	}
 }

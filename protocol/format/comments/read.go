@@ -46,8 +46,6 @@ type Reader struct {
 	Changed Causes // comments that were taken with a change
 	// Truncated is set at the end if the file is not complete.
 	Truncated bool
-	// Blank is set at the end if the file has no content, not even an empty list of comments.
-	Blank bool
 
 	source        *limited
 	pieces        *bufio.Scanner
@@ -246,8 +244,6 @@ func (r *Reader) finish() {
 			r.unknownFormat = false
 		}
 	case *linesFormat:
-		r.Blank = r.entries == 0
-
 		// If no line had at_ms, the file is some other JSON. Report one error instead of many skipped lines.
 		if r.entries > 0 && !f.sawPosition {
 			r.unknownFormat = true
