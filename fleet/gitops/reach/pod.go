@@ -39,13 +39,39 @@ func OpenPort(ctx context.Context, cfg *rest.Config, namespace, pod string, port
 	if err != nil {
 		return nil, err
 	}
-	conn, err := connect(ctx, cfg, api.JoinPath("api/v1/namespaces", namespace, "pods", pod, "portforward"))
+	dialer, err := newDialer(cfg, api.JoinPath("api/v1/namespaces", namespace, "pods", pod, "portforward"))
 	if err != nil {
-		return nil, withRemedy(err, "get and create on pods/portforward", namespace)
+		return nil, err
 	}
+
+	type outcome struct {
+		port *Port
+		err  error
+	}
+	opened := make(chan outcome, 1)
+	go func() { // neither the handshake nor the wait for a stream can be cancelled
+		conn, _, err := dialer.Dial(portforward.PortForwardProtocolV1Name)
+		if err != nil {
+			opened <- outcome{err: withRemedy(err, "get and create on pods/portforward", namespace)}
+			return
+		}
+		p, err := openStreams(ctx, conn, port)
+		opened <- outcome{p, err}
+	}()
+
+	select {
+	case o := <-opened:
+		return o.port, o.err
+	case <-ctx.Done():
+		return nil, ctx.Err() // which also closes a connection that comes later
+	}
+}
+
+// openStreams opens the two streams of a forwarded port: one for the kubelet's errors, and one for the data.
+// It closes conn after an error, and when ctx ends.
+func openStreams(ctx context.Context, conn httpstream.Connection, port int) (*Port, error) {
 	p := &Port{conn: conn, unwatch: context.AfterFunc(ctx, func() { _ = conn.Close() })}
 
-	// A forwarded port has two streams: one for the kubelet's errors, and one for the data.
 	header := http.Header{}
 	header.Set(corev1.PortHeader, strconv.Itoa(port))
 	header.Set(corev1.PortForwardRequestIDHeader, "0")
@@ -81,9 +107,8 @@ func (p *Port) Close() error {
 	return p.conn.Close()
 }
 
-// connect opens a connection to a pod. Each of its streams is a connection to one
-// port.
-func connect(ctx context.Context, cfg *rest.Config, pod *url.URL) (httpstream.Connection, error) {
+// newDialer returns a dialer of connections to a pod. Each of their streams is a connection to one port.
+func newDialer(cfg *rest.Config, pod *url.URL) (httpstream.Dialer, error) {
 	tunnel, err := portforward.NewSPDYOverWebsocketDialer(pod, cfg)
 	if err != nil {
 		return nil, err
@@ -95,29 +120,7 @@ func connect(ctx context.Context, cfg *rest.Config, pod *url.URL) (httpstream.Co
 
 	// Some proxies in front of API servers do not support WebSocket.
 	plain := spdy.NewDialer(statusKeeper{upgrader}, &http.Client{Transport: transport}, http.MethodPost, pod)
-	dialer := portforward.NewFallbackDialer(tunnel, plain, func(error) bool { return true })
-
-	type outcome struct {
-		conn httpstream.Connection
-		err  error
-	}
-	dialed := make(chan outcome, 1)
-	go func() { // ends with the handshake, which cannot be cancelled
-		conn, _, err := dialer.Dial(portforward.PortForwardProtocolV1Name)
-		dialed <- outcome{conn, err}
-	}()
-
-	select {
-	case o := <-dialed:
-		return o.conn, o.err
-	case <-ctx.Done():
-		go func() {
-			if o := <-dialed; o.err == nil {
-				_ = o.conn.Close()
-			}
-		}()
-		return nil, ctx.Err()
-	}
+	return portforward.NewFallbackDialer(tunnel, plain, func(error) bool { return true }), nil
 }
 
 // A statusKeeper keeps the HTTP status of a refusal, of which client-go passes on only the text.
