@@ -54,10 +54,10 @@ func (a *archive) key(h *history) string {
 // pending reports whether the stored history has not been read yet.
 func (a *archive) pending() bool { return a != nil && !a.loaded }
 
-// sync fills the gaps of h with the stored samples. With save, the leader then stores h.
-func (a *archive) sync(ctx context.Context, h *history, save bool) {
+// sync fills the gaps of h with the stored samples. With save, the leader then stores h. It returns false after an error.
+func (a *archive) sync(ctx context.Context, h *history, save bool) bool {
 	if a == nil {
-		return
+		return true
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
@@ -77,7 +77,9 @@ func (a *archive) sync(ctx context.Context, h *history, save bool) {
 	if err := errors.Join(err, loadErr, sizeErr); err != nil {
 		a.errors.Inc()
 		a.log.Warn("could not read or save the history; check state_config_map and the predictor's Role", "config_map", a.name, "error", err)
+		return false
 	}
+	return true
 }
 
 func (a *archive) load(packed []byte, h *history) error {

@@ -63,6 +63,24 @@ func TestHistoryOutlivesPods(t *testing.T) {
 	})
 }
 
+func TestFailedSaveIsRetriedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &configMap{data: map[string][]byte{}}
+		cfg := cpuConfig()
+		s := serviceOf(t, cfg, edgesUsing(0, 1))
+		s.archive = newArchive(s, m, func() bool { return true })
+		defer inBackground(t, s.Run)()
+
+		pass(cfg.StateEvery - time.Minute + time.Second)
+		m.downUntil = time.Now().Add(2 * time.Minute)
+		pass(3 * time.Minute)
+
+		if len(m.data) == 0 {
+			t.Error("the history is not saved a minute after the API server has returned")
+		}
+	})
+}
+
 func TestArchiveFitsConfigMap(t *testing.T) {
 	a := newArchive(serviceOf(t, testConfig(), &fake{}), nil, nil)
 	random := rand.New(rand.NewPCG(1, 2))

@@ -54,7 +54,7 @@ type service struct {
 	failures      int       // failed readings in a row
 	retryAt       time.Time // do not read the demand before this time
 	fleetFailures int       // failed readings of the fleet in a row
-	storedAt      time.Time // when the state was last stored
+	storeAt       time.Time // when the state is stored next
 	learnt        bool      // the history has been fitted
 	cappedByMax   bool      // plan.max lowers the load
 
@@ -168,7 +168,7 @@ func (s *service) continueFrom(ctx context.Context, now time.Time, h *history) {
 	s.seed.fill(s.history, s.log)
 	s.refill(ctx, now)
 	s.learnPastLoadPerPod(ctx)
-	s.storedAt = now
+	s.storeAt = now.Add(s.cfg.StateEvery)
 }
 
 // skip adds missing steps up to a time.
@@ -224,7 +224,7 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 	s.publish(sampleTime, y)
 
 	s.retryArchive(ctx)
-	if at.Sub(s.storedAt) >= s.cfg.StateEvery {
+	if !at.Before(s.storeAt) {
 		s.store(ctx, at)
 	}
 }

@@ -10,8 +10,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
-// costSuffix names the file with the cost of a connection, beside that of the history.
-const costSuffix = ".cpu"
+const (
+	// costSuffix names the file with the cost of a connection, beside that of the history.
+	costSuffix = ".cpu"
+	// retryStoreAfter is shorter than the minute in which status counts errors, so a lasting failure is listed without a gap.
+	retryStoreAfter = 30 * time.Second
+)
 
 // loadStored loads the stored history, if it is recent enough; otherwise it returns nil.
 func (s *service) loadStored(due time.Time) *history {
@@ -74,9 +78,9 @@ func (s *service) retryArchive(ctx context.Context) {
 	}
 }
 
-// store writes the history to its ConfigMap and its file.
+// store writes the history to its ConfigMap and its file, and schedules the next time.
 func (s *service) store(ctx context.Context, now time.Time) {
-	s.storedAt = now
+	s.storeAt = now.Add(s.cfg.StateEvery)
 	// Until the source has confirmed the wall-clock time, the history may have wrong times, and must not
 	// replace the stored one.
 	if !s.clockKnown || s.history.samples() == 0 {
@@ -84,13 +88,19 @@ func (s *service) store(ctx context.Context, now time.Time) {
 	}
 
 	s.history.trim()
-	if !s.archive.pending() {
-		s.archive.sync(ctx, s.history, true)
+	archived := s.archive.pending() || s.archive.sync(ctx, s.history, true) // a pending one is retried with each step
+	written := s.writeState()
+	if !archived || !written {
+		s.storeAt = now.Add(min(s.cfg.StateEvery, retryStoreAfter))
+	}
+}
+
+// writeState returns false if the history's file could not be written.
+func (s *service) writeState() bool {
+	if s.cfg.State == "" {
+		return true
 	}
 
-	if s.cfg.State == "" {
-		return
-	}
 	err := durable.Write(s.cfg.State, 0o600, s.history.encode(s.sourceID()))
 	if err == nil && s.cfg.CPU.PerPod > 0 {
 		err = durable.Write(s.cfg.State+costSuffix, 0o600, s.cost.encode())
@@ -99,4 +109,5 @@ func (s *service) store(ctx context.Context, now time.Time) {
 		s.m.errors.WithLabelValues(errorState).Inc()
 		s.log.Warn("could not store the state", "path", s.cfg.State, "error", err)
 	}
+	return err == nil
 }
