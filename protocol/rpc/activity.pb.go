@@ -77,6 +77,7 @@ type ListedProblem struct {
 	Runbook       string                 `protobuf:"bytes,5,opt,name=runbook,proto3" json:"runbook,omitempty"`
 	Symptom       bool                   `protobuf:"varint,6,opt,name=symptom,proto3" json:"symptom,omitempty"`
 	Drill         bool                   `protobuf:"varint,7,opt,name=drill,proto3" json:"drill,omitempty"`
+	Ended         bool                   `protobuf:"varint,8,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -156,6 +157,13 @@ func (x *ListedProblem) GetSymptom() bool {
 func (x *ListedProblem) GetDrill() bool {
 	if x != nil {
 		return x.Drill
+	}
+	return false
+}
+
+func (x *ListedProblem) GetEnded() bool {
+	if x != nil {
+		return x.Ended
 	}
 	return false
 }
@@ -388,6 +396,7 @@ type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // the name of its runbook
 	Cause         string                 `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	Ended         bool                   `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"` // it was a single event, and is listed for a while so that an operator can see it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -434,6 +443,13 @@ func (x *Problem) GetCause() string {
 		return x.Cause
 	}
 	return ""
+}
+
+func (x *Problem) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
 }
 
 // KnownProblems is what one core node contributes to the cluster's list of problems.
@@ -1243,7 +1259,7 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\n" +
 	"\x1bprotocol/rpc/activity.proto\x12\x0ebarrage.rpc.v1\"H\n" +
 	"\vProblemList\x129\n" +
-	"\bproblems\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.ListedProblemR\bproblems\"\xb3\x01\n" +
+	"\bproblems\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.ListedProblemR\bproblems\"\xc9\x01\n" +
 	"\rListedProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x16\n" +
@@ -1251,7 +1267,8 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x18\n" +
 	"\arunbook\x18\x05 \x01(\tR\arunbook\x12\x18\n" +
 	"\asymptom\x18\x06 \x01(\bR\asymptom\x12\x14\n" +
-	"\x05drill\x18\a \x01(\bR\x05drill\"\xf8\x01\n" +
+	"\x05drill\x18\a \x01(\bR\x05drill\x12\x14\n" +
+	"\x05ended\x18\b \x01(\bR\x05ended\"\xf8\x01\n" +
 	"\rProblemReport\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x123\n" +
@@ -1269,10 +1286,11 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\x05Guard\x12\x18\n" +
 	"\asetting\x18\x01 \x01(\tR\asetting\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x13\n" +
-	"\x05age_s\x18\x03 \x01(\rR\x04ageS\"3\n" +
+	"\x05age_s\x18\x03 \x01(\rR\x04ageS\"I\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05cause\x18\x02 \x01(\tR\x05cause\"\xca\x02\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x14\n" +
+	"\x05ended\x18\x03 \x01(\bR\x05ended\"\xca\x02\n" +
 	"\rKnownProblems\x12)\n" +
 	"\x03own\x18\x01 \x03(\v2\x17.barrage.rpc.v1.ProblemR\x03own\x127\n" +
 	"\areports\x18\x02 \x03(\v2\x1d.barrage.rpc.v1.ProblemReportR\areports\x12'\n" +

@@ -88,7 +88,7 @@ func (ts *troubles) add(now time.Time, elapsed time.Duration, reading Reading) {
 func findListed(reading Reading) map[string]*trouble {
 	found := map[string]*trouble{}
 	for _, item := range reading.Problems {
-		if item.Symptom || item.Drill || item.Region != "" && item.Region != reading.Region {
+		if item.Symptom || item.Drill || item.Ended || item.Region != "" && item.Region != reading.Region {
 			continue
 		}
 

@@ -50,6 +50,10 @@ func TestProblemsAreCompared(t *testing.T) {
 			w.eu.Problems = listed(problem.ReplicaBehind, "eu")
 			w.at(30*time.Second, func() { w.eu.Problems = nil })
 		}},
+		"one that is only remembered": {notUntil: time.Minute, within: 90 * time.Second, want: "passed", change: func(w *world) {
+			w.eu.Problems = listed(problem.ReplicaBehind, "eu")
+			w.at(time.Minute, func() { w.eu.Problems[0].Ended = true })
+		}},
 		"a machine dies for ten minutes": {notUntil: 10 * time.Minute, within: 11 * time.Minute, want: "passed", change: func(w *world) {
 			w.eu.Problems = listed(problem.ReplicaMissing, "eu")
 			w.at(10*time.Minute, func() { w.eu.Problems = nil })

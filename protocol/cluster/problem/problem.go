@@ -38,6 +38,7 @@ type Item struct {
 	Runbook string `json:"runbook" doc:"URL of the page that says what to do"`
 	Symptom bool   `json:"symptom,omitempty" doc:"it is what users experience, and the other problems may explain it"`
 	Drill   bool   `json:"drill,omitempty" doc:"a running drill causes it"`
+	Ended   bool   `json:"ended,omitempty" doc:"it was a single event, and stays in the list for a while"`
 }
 
 // String returns the source and the cause.
@@ -141,7 +142,7 @@ type list []Item
 func (l *list) add(region, source string, problems ...*rpc.Problem) {
 	for _, p := range problems {
 		kind := Kind(p.GetKind())
-		*l = append(*l, Item{Kind: kind, Region: region, Source: source, Cause: p.GetCause(), Runbook: kind.Runbook()})
+		*l = append(*l, Item{Kind: kind, Region: region, Source: source, Cause: p.GetCause(), Runbook: kind.Runbook(), Ended: p.GetEnded()})
 	}
 }
 

@@ -46,18 +46,19 @@ type Page struct {
 // Public returns the problems that List returns, in the same order. It keeps only a few of each kind in each region,
 // and names no users, rooms or clients' addresses.
 func Public(st *rpc.ClusterStatusResponse, now time.Time) Page {
-	// Readers may disregard a drill or a process that is being replaced, so those must not displace other items.
+	// Readers may disregard a drill, a past event or a process that is being replaced, so those must not displace other items.
 	type group struct {
 		kind        Kind
 		region      string
 		drill       bool
 		unreachable bool
+		ended       bool
 	}
 	counts := map[group]int{}
 
 	page := Page{Problems: []Item{}}
 	for _, item := range find(st, now, ofPublicSymptom) { // List would add the largest sender
-		g := group{item.Kind, item.Region, item.Drill, item.Unreachable()}
+		g := group{item.Kind, item.Region, item.Drill, item.Unreachable(), item.Ended}
 		counts[g]++
 		if counts[g] <= maxExamples {
 			item.Cause = publicCause(item)
@@ -93,7 +94,7 @@ func (p Page) Proto() *rpc.ProblemList {
 	for _, item := range p.Problems {
 		listed.Problems = append(listed.Problems, &rpc.ListedProblem{
 			Kind: string(item.Kind), Region: item.Region, Source: item.Source, Cause: item.Cause,
-			Runbook: item.Runbook, Symptom: item.Symptom, Drill: item.Drill,
+			Runbook: item.Runbook, Symptom: item.Symptom, Drill: item.Drill, Ended: item.Ended,
 		})
 	}
 	return listed
@@ -105,7 +106,7 @@ func PageOf(listed *rpc.ProblemList) Page {
 	for _, p := range listed.GetProblems() {
 		page.Problems = append(page.Problems, Item{
 			Kind: Kind(p.GetKind()), Region: p.GetRegion(), Source: p.GetSource(), Cause: p.GetCause(),
-			Runbook: p.GetRunbook(), Symptom: p.GetSymptom(), Drill: p.GetDrill(),
+			Runbook: p.GetRunbook(), Symptom: p.GetSymptom(), Drill: p.GetDrill(), Ended: p.GetEnded(),
 		})
 	}
 	return page

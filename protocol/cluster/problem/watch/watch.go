@@ -130,7 +130,9 @@ func (m *Monitor) evaluate(now time.Time) {
 		case now.Sub(p.last) > r.keep:
 			delete(m.found, f)
 		case now.Sub(p.first) >= r.pendingFor:
-			current = append(current, r.Kind.Because("%s", f.cause))
+			reported := r.Kind.Because("%s", f.cause)
+			reported.Ended = p.last.Before(now)
+			current = append(current, reported)
 		}
 	}
 	slices.SortFunc(current, func(a, b *rpc.Problem) int { return cmp.Compare(a.GetCause(), b.GetCause()) })
@@ -156,7 +158,7 @@ func (m *Monitor) Problems(others ...*rpc.Problem) []*rpc.Problem {
 		if len(cause) > maxCause {
 			cause = cause[:maxCause] + "..."
 		}
-		all[i] = &rpc.Problem{Kind: p.GetKind(), Cause: strings.ToValidUTF8(cause, "?")}
+		all[i] = &rpc.Problem{Kind: p.GetKind(), Cause: strings.ToValidUTF8(cause, "?"), Ended: p.GetEnded()}
 	}
 	return all
 }

@@ -72,3 +72,21 @@ func TestFirstBackupHasTimeToFinish(t *testing.T) {
 		t.Errorf("later: got %v, want the missing backup", got)
 	}
 }
+
+func TestKeptProblemIsMarkedAsEnded(t *testing.T) {
+	m, start := New(prometheus.NewRegistry()), time.Unix(1e9, 0)
+	overruns := promauto.With(m).NewCounterVec(prometheus.CounterOpts{Name: "barrage_replica_log_overruns_total"}, []string{"shard"}).WithLabelValues("1")
+	m.evaluate(start)
+	overruns.Inc()
+
+	for _, step := range []struct {
+		after time.Duration
+		ended bool
+	}{{5 * time.Second, false}, {70 * time.Second, true}} {
+		m.evaluate(start.Add(step.after))
+
+		if got := m.Problems(); len(got) != 1 || got[0].GetEnded() != step.ended {
+			t.Errorf("after %s: got %v, want one problem with ended=%t", step.after, got, step.ended)
+		}
+	}
+}
