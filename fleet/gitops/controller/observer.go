@@ -157,7 +157,7 @@ const aftermath = 10 * time.Minute
 // withdrawnBaseline returns the baseline of the attempt that is about to be repeated, during its aftermath.
 func (obs *observer) withdrawnBaseline() string {
 	records, _ := obs.repo.Rollouts() // the step reports the error
-	if len(records) == 0 || !records[0].IsRetried() || time.Since(records[0].Updated) > aftermath {
+	if len(records) == 0 || !records[0].Retried || time.Since(records[0].Updated) > aftermath {
 		return ""
 	}
 	return records[0].Moved[0].Before

@@ -3,7 +3,6 @@ package rollout
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
@@ -31,6 +30,7 @@ type Record struct {
 	Restored bool // the rollback has restored all files
 	Failed   bool // the version was unhealthy, or was rolled back by hand
 	Unproven bool // it counts as failed, but nothing shows that the change was at fault
+	Retried  bool // it was withdrawn to be tried again
 	Kept     bool // it has ended early, and could not be rolled back
 	// ImageReverted is true if the rollout was undone because Git asked for the previous image.
 	ImageReverted bool
@@ -44,12 +44,6 @@ type Record struct {
 func (r *Record) UnderWay() bool {
 	return r != nil && r.Reverted == "" && (r.Done == "" || r.Reverting != "")
 }
-
-// retryNote ends the evidence of a rollout that is withdrawn to be tried again.
-const retryNote = "The next attempt starts from a new baseline"
-
-// IsRetried reports whether the rollout was withdrawn to be tried again.
-func (r *Record) IsRetried() bool { return !r.Failed && strings.Contains(r.Evidence, retryNote) }
 
 // WaveTimes returns when each wave began.
 func (r *Record) WaveTimes() (times []time.Time) {
@@ -168,6 +162,7 @@ func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 		r.Evidence = body
 		r.Failed = trailers.Cause != causeWithdrawn
 		r.Unproven = trailers.Cause == causeUnproven
+		r.Retried = trailers.Retried
 		r.ImageReverted = trailers.ImageReverted
 	}
 

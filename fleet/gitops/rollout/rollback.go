@@ -25,6 +25,7 @@ type Rollback struct {
 	ImageReverted bool // Record.ImageReverted
 
 	unproven bool      // Record.Unproven
+	retried  bool      // Record.Retried
 	began    time.Time // when this process took its first step
 }
 
@@ -180,6 +181,7 @@ func (b *Rollback) commit(ctx context.Context, rec *Record, end string, c Change
 	if b.unproven || rec.Unproven {
 		c.Cause = causeUnproven
 	}
+	c.Retried = b.retried && rec.Reverting == ""
 	c.ImageReverted = b.ImageReverted && rec.Reverting == ""
 	if _, err := b.Repo.Commit(ctx, c); err != nil {
 		return fmt.Errorf("roll back %s: %w\n%s", rec.Title, err, b.Evidence)

@@ -307,7 +307,7 @@ func (j *Job) changesFlux(commit string, clusters []string) (changed []string, _
 func (j *Job) revert(ctx context.Context, rec *Record, act Action) (waits string, err error) {
 	attempts := 1
 	for _, earlier := range j.Repo.records[1:] { // the first is rec
-		if !j.owns(earlier) || !earlier.IsRetried() {
+		if !j.owns(earlier) || !earlier.Retried {
 			break
 		}
 		attempts++
@@ -319,7 +319,7 @@ func (j *Job) revert(ctx context.Context, rec *Record, act Action) (waits string
 	case j.checkRollback(ctx, rec) != nil:
 		// A change that has to stay would become the next attempt's baseline, and so would spread unchecked.
 	case attempts < act.Blame.attempts():
-		return j.rollBack(ctx, rec, evidence+"\n"+retryNote, causeWithdrawn)
+		return j.rollBack(ctx, rec, evidence+"\nThe next attempt starts from a new baseline", causeRetried)
 	default:
 		return j.rollBack(ctx, rec, evidence+"\nThe change is not proven to be at fault, so its image is not barred", causeUnproven)
 	}
@@ -448,7 +448,7 @@ func (j *Job) continueRollback(ctx context.Context, rec *Record) (waits string, 
 
 // rollBack begins or continues the rollback of rec. evidence is the reason, and cause the value for Trailers.Cause.
 func (j *Job) rollBack(ctx context.Context, rec *Record, evidence, cause string) (waits string, err error) {
-	withdrawn := cause == causeWithdrawn
+	withdrawn := cause == causeWithdrawn || cause == causeRetried
 	if rec.Reverting == "" {
 		err := j.checkRollback(ctx, rec)
 		switch {
@@ -462,7 +462,7 @@ func (j *Job) rollBack(ctx context.Context, rec *Record, evidence, cause string)
 	}
 
 	if rec.Reverting == "" || j.rollback == nil || j.rollback.ID != rec.ID {
-		j.rollback = &Rollback{Fleet: &j.Fleet, ID: rec.ID, Evidence: evidence, Withdrawn: withdrawn, unproven: cause == causeUnproven}
+		j.rollback = &Rollback{Fleet: &j.Fleet, ID: rec.ID, Evidence: evidence, Withdrawn: withdrawn, unproven: cause == causeUnproven, retried: cause == causeRetried}
 	}
 	if withdrawn && j.History != nil {
 		wanted, _ := j.Repo.Wanted() // nil after an error

@@ -23,6 +23,7 @@ const (
 	trailerFailing  = "Fleet-Failing-Before"
 	trailerSkipped  = "Fleet-Skipped-Waves"
 	trailerReverted = "Fleet-Image-Reverted"
+	trailerRetried  = "Fleet-Retried"
 	trailerCapacity = "Fleet-Capacity"
 )
 
@@ -39,6 +40,7 @@ const (
 	causeFailed    = "failed"
 	causeWithdrawn = "withdrawn"
 	causeUnproven  = "unproven" // releases up to 0.5.0 read it as failed
+	causeRetried   = "retried"  // for those releases, it is written as withdrawn, with Trailers.Retried
 )
 
 // Values of Trailers.Capacity.
@@ -62,6 +64,7 @@ type Trailers struct {
 	Before         string   // Moved.Before
 	FailingBefore  []string // Moved.FailingBefore
 	ImageReverted  bool     // Record.ImageReverted; set for the first commit of a rollback
+	Retried        bool     // Record.Retried; set for the first commit of a rollback
 
 	Capacity string // set instead of all the others, for a commit that raises the capacity
 }
@@ -96,6 +99,7 @@ func (t Trailers) text() string {
 	add(t.Before != "", trailerBefore, t.Before)
 	add(len(t.FailingBefore) > 0, trailerFailing, strings.Join(t.FailingBefore, " "))
 	add(t.ImageReverted, trailerReverted, "true")
+	add(t.Retried, trailerRetried, "true")
 	add(t.Reshapes, trailerReshape, "true")
 	add(t.Level > 0, trailerLevel, strconv.Itoa(t.Level))
 	add(t.LevelAfter > 0, trailerNewLevel, strconv.Itoa(t.LevelAfter))
@@ -138,6 +142,7 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 
 		FailingBefore: strings.Fields(values[trailerFailing]),
 		ImageReverted: values[trailerReverted] != "",
+		Retried:       values[trailerRetried] != "",
 	}
 
 	if wave := values[trailerWave]; t.End == "" {
