@@ -1,6 +1,6 @@
 // Package gate decides whether a rollout's clusters are as healthy as before. Health is what "barrage status" says: the measure
-// of service from package experience, and the problems from package problem. It adds only the restarts of containers. It
-// compares with the time before a wave, and with the regions that have not changed.
+// of service from package experience, and the problems from package problem. It adds only the restarts of containers, and
+// back ends that have stopped calling. It compares with the time before a wave, and with the regions that have not changed.
 //
 // The package is pure. See docs/adr/0096-the-gate-compares.md.
 package gate

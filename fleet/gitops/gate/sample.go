@@ -20,6 +20,8 @@ type Sample struct {
 	Counts      experience.Counts
 	Publishes   Messages
 
+	Requests float64 // of the server API, whatever their outcome
+
 	Service *Service // nil: the edge is too old to measure it
 }
 
@@ -82,7 +84,8 @@ func (o *outcomes) add(other outcomes, factor float64) {
 
 // totals are the counters of one edge or many, in a form that can be added and subtracted.
 type totals struct {
-	dropped float64
+	dropped  float64
+	requests float64
 
 	all   outcomes
 	users outcomes
@@ -90,7 +93,7 @@ type totals struct {
 }
 
 func totalsOf(s Sample, rules Rules) totals {
-	t := totals{dropped: s.Dropped, all: outcomesOf(s.Publishes, rules)}
+	t := totals{dropped: s.Dropped, requests: s.Requests, all: outcomesOf(s.Publishes, rules)}
 	if s.Service != nil {
 		t.users = outcomesOf(s.Service.Messages, rules)
 	} else {
@@ -103,6 +106,7 @@ func totalsOf(s Sample, rules Rules) totals {
 // add adds a multiple of other totals.
 func (t *totals) add(other totals, factor float64) {
 	t.dropped += factor * other.dropped
+	t.requests += factor * other.requests
 	t.all.add(other.all, factor)
 	t.users.add(other.users, factor)
 	t.mixed += factor * other.mixed

@@ -52,6 +52,7 @@ type trial struct {
 	sharedSince time.Time // zero: no harm is being waited out
 	excused     string    // the harm that is being waited out, with its other cause
 
+	backEndsSeen bool
 	blockedFor   time.Duration // for how long harm has been waited out in total
 	disconnected persistence
 }
@@ -160,7 +161,7 @@ func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (
 	}
 
 	newProblems, olderProblems := t.findProblems(r, h)
-	harms = append(harms, newProblems...)
+	harms = slices.Concat(harms, newProblems, t.findMissingBackEnds(r, h))
 	older = append(older, olderProblems...)
 
 	delays := canary.Delays

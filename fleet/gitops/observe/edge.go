@@ -41,6 +41,7 @@ func readSample(text []byte, now time.Time) (gate.Sample, error) {
 		Disconnected: disconnected || page.sum("barrage_edge_core_useless") > 0,
 		Drained:      page.sum("barrage_edge_region_left") > 0,
 		Counts:       page.counts(),
+		Requests:     page.sum("barrage_edge_api_requests_total"),
 		Service:      page.service(),
 	}
 

@@ -41,7 +41,8 @@ func AllSettings(f *spec.Fleet) (all []Settings) {
 // A pod's name, volumes or probes decide them, or they must be equal in all clusters.
 // The keys under "" apply to all parts.
 var fixed = map[string]map[string]string{
-	"": {"region": "set regions[].name", "ops.listen": "remove it", "tls": "see the key secrets.certificates", "name": "remove it", "config": "remove it"},
+	"":     {"region": "set regions[].name", "ops.listen": "remove it", "tls": "see the key secrets.certificates", "name": "remove it", "config": "remove it"},
+	"edge": {"unlisted": "to keep viewers out of a region, drain it"},
 	"core": {
 		"node": "remove it", "data": "remove it", "listen": "set the port in the cluster's core", "advertise": "set the cluster's core", "level_hold": "set level_after",
 		"learner": "set the cluster's learners", "bootstrap": "set core.bootstrap", "bootstrap_node": "set core.bootstrap",

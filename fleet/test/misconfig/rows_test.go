@@ -14,6 +14,7 @@ const (
 	notReady    sign = "a part does not become ready, or its containers restart"
 	cannotFetch sign = "Flux cannot fetch"
 	canary      sign = "the canary"
+	backEnds    sign = "back ends that called steadily before the wave have stopped"
 	symptom     sign = "a symptom"
 	listed      sign = "a listed problem"
 	harmless    sign = "it cannot harm the service"
@@ -103,12 +104,8 @@ var rows = []row{
 		by:   canary, why: "its acknowledgements come late",
 	},
 	{
-		keys: "edge.config.unlisted",
-		by:   unseen, why: "edges that discovery leaves out look like edges that nobody needs",
-	},
-	{
 		keys: "edge.api edge.config.listen.{api,api_plain} services.{type,sources}",
-		by:   unseen, why: "back ends that no longer reach edge-api look like back ends that have nothing to say",
+		by:   backEnds, why: "no edge can count a back end that does not reach it",
 	},
 	{
 		keys: "edge.{origins,keys.pem,admission.address,admission.connect} edge.config.auth.{allow_no_expiry,leeway,jwks_refresh,jwks_max_age}",
@@ -256,7 +253,7 @@ var rows = []row{
 	{keys: "git.{url,branch,secret,signers} flux.registry", by: cannotFetch, why: "the GitRepository fails, or its controller does not start"},
 	{
 		keys: `regions.name regions.clusters.{name,context,voters,learners} core.bootstrap waves.regions
-			{core,edge,federation,predictor}.config.region {core,edge,federation}.config.tls {edge,federation}.config.name PROCESS.config.ops.listen
+			{core,edge,federation,predictor}.config.region {core,edge,federation}.config.tls {edge,federation}.config.name edge.config.unlisted PROCESS.config.ops.listen
 			core.config.{node,data,listen,advertise,level_hold,learner,bootstrap,bootstrap_node,shards,survive,home}`,
 		by: validation, why: "they are checked against each other and the running fleet, or only the fleet may set them",
 	},

@@ -44,12 +44,13 @@ type Edges struct {
 
 // process is what the current edge has counted.
 type process struct {
-	uptime  time.Duration
-	counts  experience.Counts
-	canary  uint64
-	backEnd uint64 // without those that counts has
-	dropped int
-	judge   experience.Judge
+	uptime   time.Duration
+	counts   experience.Counts
+	canary   uint64
+	backEnd  uint64 // without those that counts has
+	dropped  int
+	requests int
+	judge    experience.Judge
 
 	symptoms []experience.Symptom
 }
@@ -67,6 +68,7 @@ func (e *Edges) Advance(duration time.Duration) {
 		e.counts.Acks[experience.Bucket(2*time.Second)] += uint64(e.Slow)
 		e.counts.Failed += uint64(e.Failed)
 		e.canary += uint64(e.Canary)
+		e.requests += e.BackEnd
 		e.backEnd += uint64(e.BackEnd)
 		if e.BackEnd > 0 && e.uptime%reportInterval == 0 {
 			e.backEnd--
@@ -136,6 +138,7 @@ func (e *Edges) samples() map[string]gate.Sample {
 		Dropped:      float64(e.dropped),
 		Counts:       all,
 		Publishes:    messages(all),
+		Requests:     float64(e.requests),
 	}
 	if e.Canary > 0 {
 		sample.Connections += 2
