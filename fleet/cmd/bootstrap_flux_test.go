@@ -28,8 +28,7 @@ func TestBootstrapRepairsFluxThatCannotFetch(t *testing.T) {
 	forgetCredentials(t)
 
 	// The clusters' branch stays as a rollback leaves it. No controller runs that could change it.
-	s.stopController()
-	s.addLeader("idle-controller", `{"leader": "idle-controller", "source": "1", "reachable": ["eu-1", "us-1", "ap-1"]}`)
+	s.pauseController()
 	original := contentOf(t, s.file)
 	const source = "flux-system/gitrepositories/flux-system"
 	const wrongSigners = `{"spec":{"verify":{"secretRef":{"name":"nobody"}}}}`
@@ -81,8 +80,7 @@ func TestBootstrapGivesClustersReadOnlyToken(t *testing.T) {
 	need.Tier(t, need.Slow)
 	s := newSite(t)
 	wantText(t, s.mustBootstrap(), "Flux may push to the repository from eu-1, us-1, ap-1", "GIT_READ_TOKEN")
-	s.stopController()
-	s.addLeader("idle-controller", `{"leader": "idle-controller", "source": "1", "reachable": ["eu-1", "us-1", "ap-1"]}`)
+	s.pauseController()
 
 	findings := func() string {
 		out, _ := run(t, "check", s.file, "--kubeconfig", s.kubeconfig, "--skip-endpoints") // this machine has no login of its own

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -48,6 +49,9 @@ func (l *logins) readFluxGit(ctx context.Context, f *spec.Fleet, earlierSecret s
 	if !isNeeded && !check.SameSecret(l.storedFluxGit, l.fluxGit) {
 		l.plan.notef("Flux keeps its Git credentials, which differ from %s; to change them, add --replace git", origin)
 	}
+	if isNeeded && check.SameSecret(l.storedFluxGit, l.controllerGit) && l.storedFluxGit != nil && !l.areControllers(l.fluxGit) {
+		l.plan.notef("WARNING: the controller keeps the credentials that the clusters have had; before you revoke them, set GIT_TOKEN to a new token, and use --replace git")
+	}
 	if err := tryFetch(ctx, l.Options, f, "read", l.fluxGit); err != nil {
 		return fmt.Errorf("%w; check %s", err, origin)
 	}
@@ -85,10 +89,8 @@ func (l *logins) forFlux(ctx context.Context, f *spec.Fleet, cluster string, pre
 	}
 
 	// This cluster pushes new images. An account of its own is better than the controller's.
-	for _, own := range []entries{reader, present} {
-		if own != nil && !l.areControllers(own) && !l.cannotPush(ctx, f, own) {
-			return own, nil
-		}
+	if reader != nil && !l.areControllers(reader) && !l.cannotPush(ctx, f, reader) {
+		return reader, nil
 	}
 	return l.controllerGit, nil
 }
@@ -148,12 +150,12 @@ func (l *logins) blocksImages(ctx context.Context, f *spec.Fleet, cluster string
 // cannotPush reports whether the Git server refuses credentials a push. Without its answer, they may be able to.
 func (l *logins) cannotPush(ctx context.Context, f *spec.Fleet, credentials entries) bool {
 	mayPush, err := gitrepo.MayPush(ctx, cmp.Or(l.Repo, f.Git.URL), credentials)
-	return err == nil && !mayPush
+	return !mayPush && (err == nil || errors.Is(err, gitrepo.ErrRejected))
 }
 
-// warnOfPushers names the clusters whose Flux will be able to push without need.
-func (l *logins) warnOfPushers(ctx context.Context, f *spec.Fleet) (err error) {
-	var pushers []string
+// checkFluxRights names the clusters whose Flux will be able to push without need, or will not be able to fetch.
+func (l *logins) checkFluxRights(ctx context.Context, f *spec.Fleet) (err error) {
+	var pushers, rejected []string
 	for _, c := range l.clusters {
 		data := c.plannedGit
 		if data == nil {
@@ -161,19 +163,23 @@ func (l *logins) warnOfPushers(ctx context.Context, f *spec.Fleet) (err error) {
 				return err
 			}
 		}
-		if data == nil || c.Name == f.ImageCluster() {
+		if data == nil {
 			continue
 		}
 
-		mayPush := l.areControllers(data)
-		if !mayPush {
-			mayPush, _ = gitrepo.MayPush(ctx, cmp.Or(l.Repo, f.Git.URL), data) // barrage fleet check reports what is not known
-		}
-		if mayPush {
+		mayPush, err := gitrepo.MayPush(ctx, cmp.Or(l.Repo, f.Git.URL), data) // barrage fleet check reports what is not known
+		switch {
+		case errors.Is(err, gitrepo.ErrRejected) && c.cutOff != "": // otherwise they may be valid only from the cluster's network
+			rejected = append(rejected, c.Name)
+		case c.Name != f.ImageCluster() && (mayPush || l.areControllers(data)):
 			pushers = append(pushers, c.Name)
 		}
 	}
 
+	// Reapplying Flux cannot help then, and nothing that is pushed would arrive.
+	if len(rejected) > 0 {
+		return fmt.Errorf("the Git server rejects the credentials of Flux in %s; %s", joinNames(rejected), check.RejectedRemedy)
+	}
 	if len(pushers) > 0 {
 		l.plan.notef("WARNING: Flux may push to the repository from %s, and %s; %s", joinNames(pushers), check.PushRisk, check.PushRemedy)
 	}

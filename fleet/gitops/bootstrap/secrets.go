@@ -55,7 +55,7 @@ func planSecrets(ctx context.Context, p *Plan, file *fleetFile, keys *keyFolder,
 			p.notef("--replace %s has no effect: the fleet file uses no such Secret", kind)
 		}
 	}
-	return l.warnOfPushers(ctx, f)
+	return l.checkFluxRights(ctx, f)
 }
 
 // checkSigner returns an error if Flux would reject the commits that the folder's key signs.

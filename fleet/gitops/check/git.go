@@ -4,17 +4,23 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 
+	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
 	"github.com/barrage-im/barrage/fleet/gitops/observe"
 )
 
 // What follows if a cluster's Flux may push, and what to do about it.
 const (
 	PushRisk   = "whoever gets these credentials can change what every cluster runs"
-	PushRemedy = "set GIT_READ_TOKEN to a token that can only read (or use --git-read-credentials), run barrage fleet bootstrap with --replace git, and then revoke the old credentials as docs/guide/controller.md#give-the-clusters-a-read-only-token says"
+	PushRemedy = "set GIT_READ_TOKEN to a token that can only read, and GIT_TOKEN to a new one for the controller; run barrage fleet bootstrap with --replace git; " +
+		"then revoke the old token (docs/guide/controller.md#give-the-clusters-a-read-only-token)"
 )
+
+// RejectedRemedy says what to do if the Git server does not accept Flux's credentials.
+const RejectedRemedy = "set GIT_READ_TOKEN to a valid token (or use --git-read-credentials), and run barrage fleet bootstrap with --replace git"
 
 // SameSecret reports whether two Secrets have the same entries, apart from the ends of lines.
 func SameSecret(a, b map[string][]byte) bool {
@@ -29,18 +35,31 @@ func (c *cluster) gitAccess(ctx context.Context, home *cluster) {
 	c.check = "git-access"
 
 	// The address comes from the cluster: a fleet file that is not merged must not say where credentials are sent.
-	url, credentials, err := c.fluxLogin(ctx)
+	source, credentials, err := c.fluxLogin(ctx)
 	if err == nil && len(credentials) == 0 {
 		return // it needs none, or the check of the Secrets has reported them
 	}
 
-	mayPush := err == nil && home.controllerHas(ctx, credentials)
-	if err == nil && !mayPush {
-		mayPush, err = c.options.MayPush(ctx, url, credentials)
+	var mayPush bool
+	if err == nil {
+		mayPush, err = c.options.MayPush(ctx, observe.Text(source, "spec", "url"), credentials)
+	}
+
+	// While Flux fetches, its credentials may be valid only from the cluster's network.
+	isRejected := errors.Is(err, gitrepo.ErrRejected)
+	if isRejected {
+		isFetching, _ := condition(source, "Ready")
+		isRejected = !isFetching
+	}
+	if err != nil && !isRejected && len(credentials) > 0 && home.controllerHas(ctx, credentials) {
+		mayPush = true // even if this machine cannot ask the server
+		err = nil
 	}
 
 	needsPush := c.Name == c.fleet.ImageCluster()
 	switch {
+	case isRejected:
+		c.add(Problem, "the Git server rejects Flux's credentials, so this cluster gets no changes", RejectedRemedy)
 	case err != nil:
 		c.add(Unknown, "whether Flux may push is not known: "+err.Error(), "look up the rights of its credentials on your Git server, or use --repo if this machine needs another URL")
 	case needsPush && mayPush:
@@ -55,14 +74,14 @@ func (c *cluster) gitAccess(ctx context.Context, home *cluster) {
 }
 
 // fluxLogin returns the repository that Flux fetches, and its credentials, if it has any.
-func (c *cluster) fluxLogin(ctx context.Context) (url string, credentials map[string][]byte, err error) {
-	source, err := c.get(ctx, "/apis/source.toolkit.fluxcd.io/v1/namespaces/"+c.Flux.Namespace+"/gitrepositories/"+c.Flux.Source())
+func (c *cluster) fluxLogin(ctx context.Context) (source *object, credentials map[string][]byte, err error) {
+	source, err = c.get(ctx, "/apis/source.toolkit.fluxcd.io/v1/namespaces/"+c.Flux.Namespace+"/gitrepositories/"+c.Flux.Source())
 	if err != nil {
-		return "", nil, unlessMissing(err)
+		return nil, nil, unlessMissing(err)
 	}
 
 	credentials, err = c.secretData(ctx, c.Flux.Namespace, observe.Text(source, "spec", "secretRef", "name"))
-	return observe.Text(source, "spec", "url"), credentials, err
+	return source, credentials, err
 }
 
 // controllerHas reports whether Git credentials are known to be those of the controller in this cluster.

@@ -14,6 +14,9 @@ import (
 
 const probeTimeout = 30 * time.Second
 
+// ErrRejected means that credentials may not even fetch, as when a token has expired.
+var ErrRejected = errors.New("the Git server rejects the credentials")
+
 // MayPush reports whether the server lets the entries of a Git Secret begin a push. It only asks for the
 // list of branches with which a push starts, so it changes nothing, and cannot see rules for single branches.
 func MayPush(ctx context.Context, url string, secret map[string][]byte) (bool, error) {
@@ -51,12 +54,30 @@ func MayPush(ctx context.Context, url string, secret map[string][]byte) (bool, e
 	switch {
 	case err == nil, errors.Is(err, transport.ErrEmptyRemoteRepository):
 		return true, nil
-	case errors.Is(err, transport.ErrAuthorizationFailed), errors.Is(err, transport.ErrAuthenticationRequired):
-		return false, nil
+	case isRefusal(err):
+		return false, checkFetch(ctx, server, endpoint, c.auth) // servers differ in the status with which they refuse a reader's push
 	case endpoint.Protocol == "ssh" && ctx.Err() == nil:
 		return false, nil // the login has succeeded, and each server words its refusal differently
 	}
 	return false, err
+}
+
+// checkFetch returns ErrRejected if the server refuses to begin a fetch.
+func checkFetch(ctx context.Context, server transport.Transport, endpoint *transport.Endpoint, auth transport.AuthMethod) error {
+	session, err := server.NewUploadPackSession(endpoint, auth)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+
+	if _, err := session.AdvertisedReferencesContext(ctx); isRefusal(err) {
+		return ErrRejected
+	}
+	return nil
+}
+
+func isRefusal(err error) bool {
+	return errors.Is(err, transport.ErrAuthorizationFailed) || errors.Is(err, transport.ErrAuthenticationRequired)
 }
 
 // credentialsFrom reads the entries of a Secret. They pass through files, because go-git reads known_hosts only from one.
