@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/canary"
+	"github.com/barrage-im/barrage/fleet/gitops/change"
 	"github.com/barrage-im/barrage/fleet/gitops/gate"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -25,7 +26,9 @@ type observer struct {
 	canaryConfig *canary.Config // nil: no wave wants a canary
 	canary       *canary.Canary // nil while no wave has moved
 
-	rows []ClusterStatus // result of the last reading
+	base    string                   // the commit before the rollout
+	layouts map[string]change.Layout // of the rollout, by commit
+	rows    []ClusterStatus          // result of the last reading
 }
 
 // observer returns an observer for the waves of a rollout. It connects to nothing yet.
@@ -89,6 +92,8 @@ func (obs *observer) evaluate(ctx context.Context, moved []rollout.Moved) map[st
 		}
 	}
 
+	obs.readLayouts(moved)
+
 	readings := make([]gate.Reading, len(obs.rows))
 	var group sync.WaitGroup
 	for i := range obs.rows {
@@ -97,6 +102,31 @@ func (obs *observer) evaluate(ctx context.Context, moved []rollout.Moved) map[st
 	group.Wait()
 
 	return obs.judge.Observe(time.Now(), readings, account)
+}
+
+// readLayouts reads what the clusters ran before the rollout, and what each wave has committed.
+func (obs *observer) readLayouts(moved []rollout.Moved) {
+	rec := obs.repo.Unfinished()
+	if rec == nil {
+		return
+	}
+	if obs.base != rec.Base {
+		obs.base = rec.Base
+		obs.layouts = map[string]change.Layout{}
+	}
+
+	commits := []string{rec.Base}
+	for _, m := range moved {
+		commits = append(commits, m.Commit)
+	}
+	for _, commit := range commits {
+		if obs.layouts[commit] != nil {
+			continue
+		}
+		if files, err := obs.repo.Files(commit); err == nil { // otherwise the next reading tries again
+			obs.layouts[commit], _ = change.Read(files)
+		}
+	}
 }
 
 // read returns a cluster's phase and its health.
@@ -108,6 +138,7 @@ func (obs *observer) read(ctx context.Context, row *ClusterStatus, moved []rollo
 		reading.Commit = moved[i].Commit
 		reading.Before = moved[i].Before
 		reading.Hurry = moved[i].Hurry
+		reading.ChangesAPI = obs.layouts[obs.base].ChangesServerAPI(obs.layouts[reading.Commit], row.Cluster)
 		reading.Phase = gate.Changed
 		if moved[i].Unsettled(row.Cluster, row.Parts) != "" {
 			reading.Phase = gate.Updating

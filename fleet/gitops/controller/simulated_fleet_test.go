@@ -37,6 +37,7 @@ type draft struct {
 	event      int       // size of the announced event; 0: there is none
 	fluxImages bool
 	balanced   bool   // the voter of eu-1 has a load balancer
+	apiSource  string // the network from which back ends may call; empty: there is no server API
 	more       string // further keys
 	invalid    bool
 }
@@ -58,8 +59,11 @@ func (s *simulation) fleetFile(d draft) []byte {
 	text := fmt.Appendf(nil, `name: live
 version: {image: registry.example.com/barrage, tag: 1.0.%d, digest: "sha256:%064[1]d", attempt: %d}
 federation: {replicas: 0}
-edge: {jwks: "https://id.example.com/keys", audience: [%s], origins: ["https://origin-%d.example.com"]}
-`, d.image, d.attempt, audience, d.origin)
+edge: {jwks: "https://id.example.com/keys", audience: [%s], origins: ["https://origin-%d.example.com"], api: %t}
+`, d.image, d.attempt, audience, d.origin, d.apiSource != "")
+	if d.apiSource != "" {
+		text = fmt.Appendf(text, "services: {edge-api: {sources: [%s]}}\n", d.apiSource)
+	}
 
 	if s.branch == "main" {
 		text = append(text, "git: {url: https://git.example.com/fleet.git, secret: git}\n"...)

@@ -30,31 +30,6 @@ func TestUnprovenChangeIsRetriedOnce(t *testing.T) {
 	})
 }
 
-func TestChangeThatCutsOffBackEndsDoesNotSpread(t *testing.T) {
-	need.Tier(t, need.Slow)
-	onBranch(t, "rendered", func(s *simulation, d draft) {
-		d.image = s.newImage("")
-		s.merge(d)
-		for range time.Hour / tickLength {
-			c := s.clusters[eu]
-			c.users.BackEnd = 1
-			if c.runs == d.service {
-				c.users.BackEnd = 0
-			}
-			s.tick()
-
-			if s.clusters[us].runs == d.service {
-				s.Fatal("the change has reached the second wave")
-			}
-		}
-
-		s.wantEverywhere(service{})
-		s.wantText(fmt.Sprint(s.err), "raise version.attempt")
-		records, _ := s.watcher.Repo.Rollouts()
-		s.wantText(records[0].Evidence, "back ends no longer call the server API")
-	})
-}
-
 func TestUnprovenChangeThatStaysDoesNotSpread(t *testing.T) {
 	need.Tier(t, need.Slow)
 	onBranch(t, "rendered", func(s *simulation, d draft) {

@@ -24,7 +24,7 @@ type baseline struct {
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
 	Problems []string             `json:"problems,omitempty"`  // keys of troubles
 	Listed   bool                 `json:"listed,omitempty"`    // the cluster's list of problems was read
-	BackEnds bool                 `json:"back_ends,omitempty"` // they called the server API steadily
+	BackEnds bool                 `json:"back_ends,omitempty"` // its edges had served the server API
 
 	Publishes float64 `json:"publishes,omitempty"` // per second: the most that is known to be usual
 
@@ -71,7 +71,7 @@ func (h *history) baselineMissing() string {
 	if h.users > 0 && h.newest().at.Sub(h.began) < minBaseline {
 		return "measuring the service before the change"
 	}
-	return h.backEndsUnknown(withdrawn)
+	return ""
 }
 
 func (h *history) isOlder(symptom experience.Symptom) bool {
@@ -87,7 +87,7 @@ func (r *round) baseline(h *history) *baseline {
 		Users:     h.allUsers(),
 		Problems:  h.troubles.keys(),
 		Listed:    h.Problems != nil,
-		BackEnds:  h.hasSteadyBackEnds(),
+		BackEnds:  h.lifetime().requests > 0,
 		Publishes: rounded(h.scale() * max(recent.rates().all.accepted, h.lifetimeRates().all.accepted)),
 		Percent:   map[string]float64{},
 	}

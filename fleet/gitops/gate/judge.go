@@ -1,6 +1,6 @@
 // Package gate decides whether a rollout's clusters are as healthy as before. Health is what "barrage status" says: the measure
-// of service from package experience, and the problems from package problem. It adds only the restarts of containers, and
-// back ends that have stopped calling. It compares with the time before a wave, and with the regions that have not changed.
+// of service from package experience, and the problems from package problem. It adds only the restarts of containers. It
+// compares with the time before a wave, and with the regions that have not changed.
 //
 // The package is pure. See docs/adr/0096-the-gate-compares.md.
 package gate
@@ -49,6 +49,8 @@ type Reading struct {
 	// Withdrawn is the Verdict.Before of an attempt that has just been withdrawn. Problems that it lacks may be that attempt's aftermath.
 	Withdrawn string
 	Hurry     bool // the rollout goes back, so an older problem does not pause it
+
+	ChangesAPI bool // Commit gives back ends another route to the server API
 
 	Unreachable bool // so its phase is a guess
 

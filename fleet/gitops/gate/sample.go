@@ -20,7 +20,7 @@ type Sample struct {
 	Counts      experience.Counts
 	Publishes   Messages
 
-	Requests float64 // of the server API, whatever their outcome
+	Requests float64 // that the server API has served
 
 	Service *Service // nil: the edge is too old to measure it
 }

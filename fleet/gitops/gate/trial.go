@@ -52,7 +52,7 @@ type trial struct {
 	sharedSince time.Time // zero: no harm is being waited out
 	excused     string    // the harm that is being waited out, with its other cause
 
-	backEndsSeen bool
+	backEndsSeen bool          // the server API has served a request since the wave was ready
 	blockedFor   time.Duration // for how long harm has been waited out in total
 	disconnected persistence
 }
@@ -161,7 +161,7 @@ func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (
 	}
 
 	newProblems, olderProblems := t.findProblems(r, h)
-	harms = slices.Concat(harms, newProblems, t.findMissingBackEnds(r, h))
+	harms = append(harms, newProblems...)
 	older = append(older, olderProblems...)
 
 	delays := canary.Delays
@@ -298,6 +298,10 @@ func (t *trial) missing(r *round, h *history, p period, canary CanaryResult) str
 	tooFew := (rules.Errors > 0 || rules.Latency > 0) && publishes < minMessages
 	hasUsers := h.users > 0 || t.baselineOf(h.Cluster).Users > 0
 
+	// No edge can count a back end that does not reach it, and a canary cannot stand where the back ends are.
+	t.backEndsSeen = t.backEndsSeen || h.since(t.began).requests > 0
+	needsBackEnds := h.ChangesAPI && t.baselineOf(h.Cluster).BackEnds && !rules.AllowLockout
+
 	switch {
 	case h.Err != nil && rules.hasBounds(): // without bounds, the right to read edges is optional
 		return h.Err.Error()
@@ -307,6 +311,8 @@ func (t *trial) missing(r *round, h *history, p period, canary CanaryResult) str
 		return "the old edges are moving their clients"
 	case disconnected > 0: // their clients have left, so they count no errors
 		return fmt.Sprintf("%d of %d edges are disconnected from core", disconnected, len(h.Edges))
+	case needsBackEnds && !t.backEndsSeen:
+		return "the wave changes the route to the server API, and no back end has used it since"
 	case rules.Canary && !canary.Known && len(canary.Delays) == 0:
 		return canary.Figures
 	case tooFew && !rules.Canary:

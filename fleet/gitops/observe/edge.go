@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
@@ -41,7 +42,7 @@ func readSample(text []byte, now time.Time) (gate.Sample, error) {
 		Disconnected: disconnected || page.sum("barrage_edge_core_useless") > 0,
 		Drained:      page.sum("barrage_edge_region_left") > 0,
 		Counts:       page.counts(),
-		Requests:     page.sum("barrage_edge_api_requests_total"),
+		Requests:     page.servedRequests(),
 		Service:      page.service(),
 	}
 
@@ -85,6 +86,19 @@ func (p metricsPage) service() *gate.Service {
 		}
 	}
 	return service
+}
+
+// servedRequests counts the successful requests of the server API. Anybody can cause the others.
+func (p metricsPage) servedRequests() (total float64) {
+	isSuccess := func(label *dto.LabelPair) bool {
+		return label.GetName() == "status" && strings.HasPrefix(label.GetValue(), "2")
+	}
+	for _, m := range p["barrage_edge_api_requests_total"].GetMetric() {
+		if slices.ContainsFunc(m.GetLabel(), isSuccess) {
+			total += m.GetCounter().GetValue()
+		}
+	}
+	return total
 }
 
 // counts derives the input of the measure of service from the metrics that every release has. They do not say who was refused.

@@ -64,6 +64,17 @@ func TestDrainedEdgeIsRead(t *testing.T) {
 	}
 }
 
+func TestOnlyServedRequestsCount(t *testing.T) {
+	const requests = `# TYPE barrage_edge_api_requests_total counter
+barrage_edge_api_requests_total{operation="POST /v1/rooms/{room}/messages",status="200"} 2
+barrage_edge_api_requests_total{operation="POST /v1/rooms/{room}/messages",status="401"} 7
+`
+	s, err := readSample([]byte(edgePage+requests), time.Now())
+	if err != nil || s.Requests != 2 {
+		t.Errorf("got %v requests and the error %v, want 2", s.Requests, err)
+	}
+}
+
 func TestMissingSecretIsNamed(t *testing.T) {
 	const (
 		pending = `,"phase":"Pending","containerStatuses":[{"state":{"waiting":{"reason":%q,"message":%q}}}]`

@@ -14,7 +14,7 @@ const (
 	notReady    sign = "a part does not become ready, or its containers restart"
 	cannotFetch sign = "Flux cannot fetch"
 	canary      sign = "the canary"
-	backEnds    sign = "back ends that called steadily before the wave have stopped"
+	backEnds    sign = "the wave waits in vain for a back end to use its new route"
 	symptom     sign = "a symptom"
 	listed      sign = "a listed problem"
 	harmless    sign = "it cannot harm the service"
