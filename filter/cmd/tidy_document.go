@@ -62,15 +62,19 @@ var (
 	yamlItem = regexp.MustCompile(`^(?:("(?:[^"\\]|\\.)*")|'((?:[^']|'')*)'|([^"'\[{].*?))(?:\s+#.*)?$`)
 )
 
-// isYAML reports whether most lines are keys, items or indented, and a key has items. Without items, nearly all must be,
-// starting with a key.
+// isYAML reports whether most lines are keys, items or indented, and items follow a key or the document's start.
+// Without items, nearly all must be, starting with a key.
 func (s *draft) isYAML(wordLines []int) bool {
 	shaped, all := 0, 0
 	hasItems, afterKey, startsWithKey := false, false, false
 	for _, i := range wordLines {
 		line := s.lines[i]
 		_, _, isItem := bullet(line)
-		if s.isNative(i) && !isItem || isYAMLMarker(line) {
+		if isYAMLMarker(line) {
+			afterKey = afterKey || all == 0
+			continue
+		}
+		if s.isNative(i) && !isItem {
 			continue
 		}
 
@@ -121,11 +125,11 @@ func (s *draft) readYAML() (note string, err error) {
 			s.lines[i] = ""
 		case isItem:
 			word, ok := yamlText(item)
-			if !ok || len(keys) == 0 {
+			if !ok {
 				return "", unclearYAML(i, line)
 			}
-			if group := keys[len(keys)-1]; len(groups) == 0 || groups[len(groups)-1] != group {
-				groups = append(groups, group)
+			if len(keys) > 0 {
+				groups = slices.Compact(append(groups, keys[len(keys)-1]))
 			}
 			s.lines[i] = asEntry(word)
 			itemCount++
@@ -146,7 +150,10 @@ func (s *draft) readYAML() (note string, err error) {
 			`put them under the key "words", or write one word per line; %s`, quoteSample(keys), keepAsWritten)
 	}
 
-	note = "read as YAML: the items of " + quoteSome(groups)
+	note = "read as YAML"
+	if len(groups) > 0 {
+		note += ": the items of " + quoteSome(groups)
+	}
 	if ignored := slices.DeleteFunc(keys, func(key string) bool { return slices.Contains(groups, key) }); len(ignored) > 0 {
 		note += "; ignored: " + quoteSome(ignored)
 	}

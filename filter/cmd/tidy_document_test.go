@@ -19,6 +19,7 @@ func TestListWithoutEvidenceIsRefused(t *testing.T) {
 		"YAML with allowed":   {"words:\n" + tableOf("  - zounds@") + tableOf("  - egad@") + "allow:\n  - hello\n", "!word"},
 		"YAML, only allowed":  {"allow:\n- hello\n- thanks\n", "!word"},
 		"YAML with variants":  {"zounds:\n  - z0unds\negad:\n  - 3gad\n", "one word per line"},
+		"YAML, other words":   {"words:\n- zounds\nbypass-words:\n- hello\n", "one word per line"},
 		"YAML with records":   {"words:\n  - word: zounds\n    level: 1\n", "one word per line"},
 		"YAML in brackets":    {"words: [zounds, egad, drat]\n", "one word per line"},
 		"YAML with a text":    {"words: |\n  zounds\n  egad\n", "one word per line"},
@@ -43,6 +44,7 @@ func TestListWithEvidenceIsRead(t *testing.T) {
 	for body, want := range map[string]string{
 		"---\nwords:\n  - zounds # old\n  - \"e#gad\"\n  - 'f*k'\n  - 'it''s'\n!zoundsy\n": "zounds/e#gad/f*k/it's/!zoundsy",
 		"en:\r\n- zounds\r\nde:\r\n- potzblitz\r\n":                                        "zounds/potzblitz",
+		"---\n- zounds\n- 'egad'\n- drat\n":                                                "zounds/egad/drat",
 		"name: mine\nwords:\n- zounds\tseverity=3\n- egad\n":                               "zounds/egad",
 		`{"insults":["zounds","drat"],"spam":["egad"]}`:                                    "zounds/drat/egad",
 		"1: zounds\n2: egad\n3: drat\n":                                                    "zounds/egad/drat",

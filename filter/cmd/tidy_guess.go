@@ -106,10 +106,11 @@ func (s *draft) checkRival() error {
 }
 
 // groupNames matches the usual names of whole lists, of categories and of severities, in lower case and without gaps.
-var groupNames = regexp.MustCompile(`(words|wordlist)$|^(list|data|items|entries|values|rows|records|results?|bad|banned|blocked|forbidden|block|deny|` +
+var groupNames = regexp.MustCompile(`^(word|list|data|items|entries|values|rows|records|results?|bad|banned|blocked|forbidden|block|deny|` +
 	`mild|moderate|medium|strong|severe|low|high|general|other|(level|tier|severity)\d|` +
 	`(insult|slur|swear|curse|threat|ad|drug|scam)s?|spam|abuse|hate|racism|sexual|adult|violence|politics|gambling|offensive|` +
-	`english|german|french|spanish|portuguese|russian|arabic|chinese|japanese|korean)$`)
+	`english|german|french|spanish|portuguese|russian|arabic|chinese|japanese|korean|` +
+	`profane|dirty|sensitive|censored|filtered)(words|wordlist|list)?$`)
 
 // isGroupName reports whether a name is evidence that it labels words, instead of being one.
 func isGroupName(name string) bool {
