@@ -24,6 +24,24 @@ func TestReplacementReachesTheImageCluster(t *testing.T) {
 	wantEqual(t, "the token that pushes images", s.secret("eu-1/flux-system/fleet-git", "password"), "new-push")
 }
 
+func TestImageClusterKeepsItsOwnAccount(t *testing.T) {
+	need.Tier(t, need.Slow)
+	s := newSite(t, "# pull: registry", "images: true\n  policy: 1.x\n  pull: registry")
+	s.tokens["images"] = true
+	s.tokens["new-read"] = false
+	t.Setenv("GIT_READ_TOKEN", "pull-token")
+	s.mustBootstrap()
+	s.pauseController()
+	forgetCredentials(t)
+	s.clusters["eu-1"].Patch("flux-system/secrets/fleet-git", fields{"data": fields{"password": []byte("images")}})
+
+	t.Setenv("GIT_READ_TOKEN", "new-read")
+	out := s.mustBootstrap("--replace", "git")
+
+	wantText(t, out, "Flux in eu-1 keeps")
+	wantEqual(t, "the token that pushes images", s.secret("eu-1/flux-system/fleet-git", "password"), "images")
+}
+
 func TestControllerKeepsExposedTokenWithAWarning(t *testing.T) {
 	need.Tier(t, need.Slow)
 	s := newSite(t)

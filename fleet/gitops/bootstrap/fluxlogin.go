@@ -92,7 +92,29 @@ func (l *logins) forFlux(ctx context.Context, f *spec.Fleet, cluster string, pre
 	if reader != nil && !l.areControllers(reader) && !l.cannotPush(ctx, f, reader) {
 		return reader, nil
 	}
-	return l.controllerGit, nil
+	if present == nil || l.areControllers(present) || l.cannotPush(ctx, f, present) {
+		return l.controllerGit, nil
+	}
+
+	if isShared, err := l.isShared(ctx, f, cluster, present); isShared || err != nil {
+		return l.controllerGit, err
+	}
+	l.plan.notef("Flux in %s keeps its credentials, which may push; if they are to be revoked, delete its Secret %s, and repeat this command", cluster, f.Git.Secret)
+	return present, nil
+}
+
+// isShared reports whether Flux in another cluster has the same credentials.
+func (l *logins) isShared(ctx context.Context, f *spec.Fleet, cluster string, credentials entries) (bool, error) {
+	for _, c := range l.clusters {
+		other, err := c.data(ctx, inFlux(c), f.Git.Secret)
+		if err != nil {
+			return false, err
+		}
+		if c.Name != cluster && check.SameSecret(other, credentials) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // forReading is forFlux for a cluster that only fetches.

@@ -20,7 +20,7 @@ const (
 )
 
 // RejectedRemedy says what to do if the Git server does not accept Flux's credentials.
-const RejectedRemedy = "set GIT_READ_TOKEN to a valid token (or use --git-read-credentials), and run barrage fleet bootstrap with --replace git"
+const RejectedRemedy = "set GIT_READ_TOKEN to a valid token, and GIT_TOKEN too if the controller has the same; then run barrage fleet bootstrap with --replace git"
 
 // SameSecret reports whether two Secrets have the same entries, apart from the ends of lines.
 func SameSecret(a, b map[string][]byte) bool {
