@@ -8,9 +8,22 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
+const firstSource, otherSource = "10.1.0.0/16", "10.2.0.0/16"
+
+// withBackEnd rolls out a server API, which a back end in the first cluster calls. It returns that back end's rate.
+func (u *unattended) withBackEnd(d *draft) *int {
+	d.apiSource = firstSource
+	u.roll(*d)
+	rate := &u.clusters[eu].users.BackEnd
+	*rate = 1
+	u.tick()
+
+	u.subjects = nil
+	return rate
+}
+
 func TestBackEndsMustFindTheirNewRoute(t *testing.T) {
 	need.Tier(t, need.Slow)
-	const firstSource, otherSource = "10.1.0.0/16", "10.2.0.0/16"
 
 	for name, c := range map[string]struct {
 		source     string
@@ -27,13 +40,7 @@ func TestBackEndsMustFindTheirNewRoute(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			leaveAlone(t, func(u *unattended, d draft) {
-				d.apiSource = firstSource
-				u.roll(d)
-				backEnd := &u.clusters[eu].users.BackEnd
-				*backEnd = 1
-				u.tick()
-
-				u.subjects = nil
+				backEnd := u.withBackEnd(&d)
 				d.apiSource = c.source
 				if c.newImage {
 					d.image = u.newImage("")
@@ -64,4 +71,36 @@ func TestBackEndsMustFindTheirNewRoute(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPassedWaveKeepsItsProofOfBackEnds(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		backEnd := u.withBackEnd(&d)
+		d.apiSource = otherSource
+		u.merge(d)
+		u.until("wave 3 is healthy; soaking")
+
+		*backEnd = 0
+		u.restart()
+		u.watcher.Options.standIn = u
+		u.rest()
+
+		u.wantCommits("runs everywhere", 1)
+	})
+}
+
+func TestAnotherGateIsAnotherAttempt(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		*u.withBackEnd(&d) = 0
+		d.apiSource = otherSource
+		u.roll(d)
+		u.wantCommits("runs everywhere", 0)
+
+		d.allowLockout = true
+		u.roll(d)
+
+		u.wantCommits("runs everywhere", 1)
+	})
 }

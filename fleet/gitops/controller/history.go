@@ -67,7 +67,7 @@ func (h history) Failure() error {
 		sameValues := maps.Equal(rolledOut(a.to.WithCapacityOf(h.fleet)), rolledOut(h.fleet))
 		sameFile := a.Version == h.version || sameValues && !a.isRepairedBy(h.fleet)
 		switch {
-		case sameFile && a.Failed:
+		case sameFile && a.Failed && slices.EqualFunc(a.to.Waves, h.fleet.Waves, haveSameGate): // another gate may judge it differently
 			return a.barred("version.attempt", a.Title, "change the fleet file, raise version.attempt, or try again with --again")
 		case sameFile:
 			return nil
@@ -75,6 +75,8 @@ func (h history) Failure() error {
 	}
 	return h.settingsFailure()
 }
+
+func haveSameGate(a, b spec.Wave) bool { return a.Gate == b.Gate }
 
 // settingsFailure returns an error if image automation has put another image beside settings that have failed on
 // their own. They would fail again, and the image would be barred for it.

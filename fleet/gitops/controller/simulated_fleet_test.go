@@ -32,14 +32,15 @@ type bounds struct{ min, max int }
 // A draft has the values of a fleet file that people change in a simulation.
 type draft struct {
 	service
-	attempt    int
-	bounds     [5]bounds // by the index of the cluster
-	event      int       // size of the announced event; 0: there is none
-	fluxImages bool
-	balanced   bool   // the voter of eu-1 has a load balancer
-	apiSource  string // the network from which back ends may call; empty: there is no server API
-	more       string // further keys
-	invalid    bool
+	attempt      int
+	bounds       [5]bounds // by the index of the cluster
+	event        int       // size of the announced event; 0: there is none
+	fluxImages   bool
+	balanced     bool   // the voter of eu-1 has a load balancer
+	apiSource    string // the network from which back ends may call; empty: there is no server API
+	more         string // further keys
+	invalid      bool
+	allowLockout bool
 }
 
 func firstDraft() (d draft) {
@@ -82,11 +83,11 @@ edge: {jwks: "https://id.example.com/keys", audience: [%s], origins: ["https://o
 	}
 
 	text = fmt.Appendf(text, `waves:
-- {regions: [eu], gate: {errors: 0.5}, soak: %s}
-- {regions: [us], gate: {errors: 0.5}}
-- {regions: [ap], gate: {errors: 0.5}, soak: %[1]s}
-%sregions:
-`, s.soak, d.more)
+- {regions: [eu], gate: {errors: 0.5, allow_lockout: %[2]t}, soak: %[1]s}
+- {regions: [us], gate: {errors: 0.5, allow_lockout: %[2]t}}
+- {regions: [ap], gate: {errors: 0.5, allow_lockout: %[2]t}, soak: %[1]s}
+%[3]sregions:
+`, s.soak, d.allowLockout, d.more)
 	for i, c := range s.clusters {
 		if strings.HasSuffix(c.name, "-1") {
 			text = fmt.Appendf(text, "- name: %s\n  clusters:\n", c.region())

@@ -50,7 +50,7 @@ type Reading struct {
 	Withdrawn string
 	Hurry     bool // the rollout goes back, so an older problem does not pause it
 
-	ChangesAPI bool // Commit gives back ends another route to the server API
+	ChangesAPI bool // Commit gives back ends another route to the server API, and its wave has not passed yet
 
 	Unreachable bool // so its phase is a guess
 
