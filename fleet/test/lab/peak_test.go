@@ -165,7 +165,10 @@ const ofPredictor = "?labelSelector=app.kubernetes.io/name%3Dpredictor"
 // predictorPatch returns a file with a patch for the predictors' ConfigMap.
 func (f *fleet) predictorPatch(region string, setup predictorSetup) string {
 	f.t.Helper()
-	config := yaml.MustParse(f.rendered(f.where(), region, "predictor")["ConfigMap/predictor"].GetDataMap()["predictor.yaml"])
+	dir := f.t.TempDir()
+	f.sh("git archive " + f.renderedHead() + " clusters | tar -x -C " + dir)
+
+	config := yaml.MustParse(f.rendered(dir, region, "predictor")["ConfigMap/predictor"].GetDataMap()["predictor.yaml"])
 	merge(config, yaml.MustParse(cmp.Or(setup.config, "{}")))
 	if setup.seed != "" {
 		merge(config, yaml.MustParse("seed: /etc/barrage/predictor/seed.csv"))
