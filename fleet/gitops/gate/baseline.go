@@ -20,6 +20,7 @@ const (
 
 // A baseline is a cluster's service before its wave. It is stored in Git, where later releases must be able to read it.
 type baseline struct {
+	AtMs     int64                `json:"at_ms,omitempty"` // a cause that began before this time is older than the change
 	Users    float64              `json:"users,omitempty"`
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
 	Problems []string             `json:"problems,omitempty"`  // keys of troubles
@@ -33,7 +34,7 @@ type baseline struct {
 
 // parseBaselines reads a Verdict.Before, such as
 //
-//	{"eu-1":{"users":1200,"publishes":85.2,"percent":{"errors":0.02}},"us-1":{}}
+//	{"eu-1":{"at_ms":1790000000000,"users":1200,"publishes":85.2,"percent":{"errors":0.02}},"us-1":{}}
 //
 // The result is empty if there is none, as in the rollouts of older releases. The verdicts then say so.
 func parseBaselines(text string) (byCluster map[string]*baseline) {
@@ -41,6 +42,11 @@ func parseBaselines(text string) (byCluster map[string]*baseline) {
 		return nil
 	}
 	return byCluster
+}
+
+// had reports whether a trouble is older than the change. Status lists some problems only minutes after their cause began.
+func (b *baseline) had(key string, found *trouble) bool {
+	return slices.Contains(b.Problems, key) || found.causedAtMs != 0 && found.causedAtMs < b.AtMs
 }
 
 // baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.
@@ -84,12 +90,18 @@ func (r *round) baseline(h *history) *baseline {
 	canarySent := r.canary(h.Region, recent.from).Sent
 
 	b := &baseline{
+		AtMs:      r.now.UnixMilli(),
 		Users:     h.allUsers(),
 		Problems:  h.troubles.keys(),
 		Listed:    h.Problems != nil,
 		BackEnds:  h.lifetime().requests > 0,
 		Publishes: rounded(h.scale() * max(recent.rates().all.accepted, h.lifetimeRates().all.accepted)),
 		Percent:   map[string]float64{},
+	}
+
+	// What began during a withdrawn attempt may be that attempt's doing, even if it is listed only in the next one.
+	if withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]; withdrawn != nil {
+		b.AtMs = withdrawn.AtMs
 	}
 
 	for _, symptom := range experience.Symptoms() {

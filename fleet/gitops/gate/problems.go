@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,6 +38,8 @@ type trouble struct {
 	text     string
 	patience time.Duration
 	since    time.Time
+
+	causedAtMs int64 // the earliest problem.Item.SinceMs; 0: unknown
 
 	isListed     bool
 	isEverywhere bool // it belongs to no region
@@ -87,6 +90,7 @@ func (ts *troubles) add(now time.Time, elapsed time.Duration, reading Reading) {
 // same kind count as the same. It leaves out the symptoms, which the edges' samples have in more detail.
 func findListed(reading Reading) map[string]*trouble {
 	found := map[string]*trouble{}
+	causedAtMs := map[string]int64{}
 	for _, item := range reading.Problems {
 		if item.Symptom || item.Drill || item.Ended || item.Region != "" && item.Region != reading.Region {
 			continue
@@ -102,6 +106,11 @@ func findListed(reading Reading) map[string]*trouble {
 				isListed: true, isEverywhere: item.Region == "", isSilence: item.Unreachable(),
 			}
 		}
+
+		if item.SinceMs != 0 {
+			causedAtMs[key] = min(cmp.Or(causedAtMs[key], item.SinceMs), item.SinceMs)
+		}
+		found[key].causedAtMs = causedAtMs[key]
 	}
 	return found
 }
@@ -178,7 +187,7 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 	before := t.baselineOf(h.Cluster)
 	for _, key := range h.troubles.keys() {
 		found := h.troubles.byKey[key]
-		wasThere := slices.Contains(before.Problems, key)
+		wasThere := before.had(key, found)
 		mayHaveBeenThere := found.isListed && !before.Listed
 
 		switch {
@@ -202,7 +211,7 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 func (t *trial) isNewInControl(r *round, key string) bool {
 	for _, clusters := range r.controls {
 		for _, h := range clusters {
-			if slices.Contains(h.troubles.keys(), key) && !slices.Contains(t.baselineOf(h.Cluster).Problems, key) {
+			if found := h.troubles.byKey[key]; found != nil && found.present && !t.baselineOf(h.Cluster).had(key, found) {
 				return true
 			}
 		}

@@ -12,6 +12,12 @@ func listed(kind problem.Kind, region string) []problem.Item {
 	return []problem.Item{{Kind: kind, Region: region, Cause: "its cause"}}
 }
 
+func listedSince(kind problem.Kind, region string, since time.Time) []problem.Item {
+	items := listed(kind, region)
+	items[0].SinceMs = since.UnixMilli()
+	return items
+}
+
 func TestProblemsAreCompared(t *testing.T) {
 	unfiltered := listed(problem.FilterRefused, "eu")
 	failedUnfiltered := "failed: status lists filter-refused: its cause"
@@ -71,6 +77,17 @@ func TestProblemsAreCompared(t *testing.T) {
 			w.hurry = true
 		}},
 		"or the change repairs it": {before: func(w *world) { w.eu.Problems = unfiltered }, change: func(w *world) { w.eu.Problems = nil }, within: 20 * time.Second, want: "passed"},
+		"one whose cause is older, but that is listed only now": {
+			change:   func(w *world) { w.eu.Problems = listedSince(problem.DiskNearlyFull, "eu", w.now.Add(-90*time.Second)) },
+			notUntil: 5 * time.Minute, within: 6 * time.Minute, want: "as before the wave, status lists disk-nearly-full",
+		},
+		"the same of the whole service": {
+			change: func(w *world) { w.eu.Problems = listedSince(problem.WebhookBehind, "", w.now.Add(-10*time.Minute)) }, within: 20 * time.Second, want: "passed",
+		},
+		"one whose cause began while the wave was applied": {
+			change: func(w *world) { w.eu.Problems = listedSince(problem.DiskNearlyFull, "eu", w.now.Add(-20*time.Second)) },
+			within: 100 * time.Second, want: "failed: status lists disk-nearly-full",
+		},
 		"the release before did not serve its problems": {
 			before: func(w *world) { w.eu.Old = true }, notUntil: 5 * time.Minute, within: 6 * time.Minute, want: "could not be read then",
 			change: func(w *world) {
@@ -141,13 +158,25 @@ func TestHarmOfUndoneChangeIsNoOlderProblem(t *testing.T) {
 	}
 }
 
+// A backlog that the first attempt has caused may not be listed yet when the second one begins.
+func TestSecondAttemptKeepsTheTimeOfTheFirst(t *testing.T) {
+	reading := gate.Reading{Cluster: "eu", Withdrawn: `{"eu":{"at_ms":5000}}`}
+	busy().Read(time.Time{}, &reading)
+
+	verdict := new(gate.Judge).Observe(time.Unix(1e9, 0), []gate.Reading{reading}, nil)["eu"]
+
+	if want := `{"eu":{"at_ms":5000,"users":1000,"listed":true}}`; verdict.Before != want {
+		t.Errorf("got the baseline %s, want %s", verdict.Before, want)
+	}
+}
+
 func TestSampleStandsForAllEdges(t *testing.T) {
 	reading := gate.Reading{Cluster: "eu", Unread: 49}
 	busy().Read(time.Time{}, &reading)
 
 	verdict := new(gate.Judge).Observe(time.Unix(1e9, 0), []gate.Reading{reading}, nil)["eu"]
 
-	if want := `{"eu":{"users":50000,"listed":true}}`; verdict.Before != want {
+	if want := `{"eu":{"at_ms":1000000000000,"users":50000,"listed":true}}`; verdict.Before != want {
 		t.Errorf("got the baseline %s, want %s", verdict.Before, want)
 	}
 }

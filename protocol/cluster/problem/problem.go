@@ -39,6 +39,7 @@ type Item struct {
 	Symptom bool   `json:"symptom,omitempty" doc:"it is what users experience, and the other problems may explain it"`
 	Drill   bool   `json:"drill,omitempty" doc:"a running drill causes it"`
 	Ended   bool   `json:"ended,omitempty" doc:"it was a single event, and stays in the list for a while"`
+	SinceMs int64  `json:"since_ms,omitempty" doc:"when its cause began, which may be long before it was listed; absent: unknown"`
 }
 
 // String returns the source and the cause.
@@ -131,9 +132,17 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 	}
 
 	slices.SortFunc(l, func(a, b Item) int {
-		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Cause, b.Cause))
+		return cmp.Or(
+			cmp.Compare(a.Region, b.Region), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Cause, b.Cause),
+			cmp.Compare(a.SinceMs, b.SinceMs),
+		)
 	})
-	causes := slices.Compact(l) // several nodes may have the same report
+
+	// Several nodes may have the same report, or may have found the same problem at different times. The earliest stays.
+	causes := slices.CompactFunc(l, func(a, b Item) bool {
+		a.SinceMs = b.SinceMs
+		return a == b
+	})
 	return slices.Insert(causes, 0, symptoms(experience.OfRegions(st), describe)...)
 }
 
@@ -142,7 +151,10 @@ type list []Item
 func (l *list) add(region, source string, problems ...*rpc.Problem) {
 	for _, p := range problems {
 		kind := Kind(p.GetKind())
-		*l = append(*l, Item{Kind: kind, Region: region, Source: source, Cause: p.GetCause(), Runbook: kind.Runbook(), Ended: p.GetEnded()})
+		*l = append(*l, Item{
+			Kind: kind, Region: region, Source: source, Cause: p.GetCause(), Runbook: kind.Runbook(),
+			Ended: p.GetEnded(), SinceMs: p.GetSinceMs(),
+		})
 	}
 }
 

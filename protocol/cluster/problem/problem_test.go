@@ -77,6 +77,11 @@ func TestList(t *testing.T) {
 				n.KnownProblems.Reports = []*rpc.ProblemReport{{Source: "federation f", Problems: []*rpc.Problem{WebhookBehind.Because("late")}}}
 			}
 		}, []Kind{BackupTooOld, WebhookBehind}},
+		"noticed by the nodes at different times": {func(s status) {
+			for i, n := range s.Nodes {
+				n.KnownProblems.Own = []*rpc.Problem{{Kind: string(BackupTooOld), Cause: "old", SinceMs: int64(i + 1)}}
+			}
+		}, []Kind{BackupTooOld}},
 	} {
 		st := cluster("abc", 0)
 		c.change(st)

@@ -94,7 +94,7 @@ func (p Page) Proto() *rpc.ProblemList {
 	for _, item := range p.Problems {
 		listed.Problems = append(listed.Problems, &rpc.ListedProblem{
 			Kind: string(item.Kind), Region: item.Region, Source: item.Source, Cause: item.Cause,
-			Runbook: item.Runbook, Symptom: item.Symptom, Drill: item.Drill, Ended: item.Ended,
+			Runbook: item.Runbook, Symptom: item.Symptom, Drill: item.Drill, Ended: item.Ended, SinceMs: item.SinceMs,
 		})
 	}
 	return listed
@@ -106,7 +106,7 @@ func PageOf(listed *rpc.ProblemList) Page {
 	for _, p := range listed.GetProblems() {
 		page.Problems = append(page.Problems, Item{
 			Kind: Kind(p.GetKind()), Region: p.GetRegion(), Source: p.GetSource(), Cause: p.GetCause(),
-			Runbook: p.GetRunbook(), Symptom: p.GetSymptom(), Drill: p.GetDrill(), Ended: p.GetEnded(),
+			Runbook: p.GetRunbook(), Symptom: p.GetSymptom(), Drill: p.GetDrill(), Ended: p.GetEnded(), SinceMs: p.GetSinceMs(),
 		})
 	}
 	return page

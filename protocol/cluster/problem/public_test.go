@@ -77,7 +77,7 @@ func TestPublicDoesNotGrowWithTheEdges(t *testing.T) {
 }
 
 func TestPageSurvivesTheWire(t *testing.T) {
-	item := Item{Kind: ChatIsLate, Region: "eu", Source: "edge e", Cause: "late", Runbook: "url", Symptom: true, Drill: true, Ended: true}
+	item := Item{Kind: ChatIsLate, Region: "eu", Source: "edge e", Cause: "late", Runbook: "url", Symptom: true, Drill: true, Ended: true, SinceMs: 1}
 	for field, value := range reflect.ValueOf(item).Fields() {
 		if value.IsZero() {
 			t.Fatalf("set %s in this test, and add it to rpc.ListedProblem", field.Name)

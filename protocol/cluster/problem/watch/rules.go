@@ -18,6 +18,7 @@ type Rule struct {
 	by         string                // a label; the rule is evaluated for each of its values, which replaces %s in cause
 	except     []string              // values of that label to which the rule does not apply
 	pendingFor time.Duration         // how long the condition must be true before the problem is reported, like an alert's "for"
+	causeAge   time.Duration         // how long the cause has lasted when the condition becomes true
 	keep       time.Duration         // how long the problem is still reported afterwards; set for rare events
 	cause      string                // the text of the problem
 	when       func(m []series) bool // the condition; m[i] is the series of Metrics[i]
@@ -62,6 +63,9 @@ func increases(label, value string) func([]series) bool {
 
 // sustained is longer than a single burst stays in the window, such as the errors during an election.
 const sustained = windowLength + 30*time.Second
+
+// maxWebhookDelay is the age at which an undelivered event is a problem.
+const maxWebhookDelay = 10 * time.Minute
 
 // Rules has the conditions that a process finds in its metrics. It must not be changed.
 var Rules = []Rule{
@@ -133,9 +137,9 @@ var Rules = []Rule{
 		when:  exceeds(0),
 	},
 	{
-		Kind: problem.WebhookBehind, Metrics: []string{"barrage_webhook_behind_seconds"}, by: "webhook",
+		Kind: problem.WebhookBehind, Metrics: []string{"barrage_webhook_behind_seconds"}, by: "webhook", causeAge: maxWebhookDelay,
 		cause: "webhook %s has undelivered events that are more than 10 minutes old",
-		when:  func(m []series) bool { return m[0].peak() > 600 },
+		when:  func(m []series) bool { return m[0].peak() > maxWebhookDelay.Seconds() },
 	},
 	{
 		Kind: problem.PredictorBlind, Metrics: []string{"barrage_predictor_fresh_ratio"}, pendingFor: 5 * time.Minute,

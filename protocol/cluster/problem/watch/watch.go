@@ -32,8 +32,9 @@ type Monitor struct {
 	kept *prometheus.Registry
 
 	// Owned by Run.
-	samples window
-	found   map[finding]period
+	samples     window
+	found       map[finding]period
+	evaluatedAt time.Time
 
 	mu      sync.Mutex // guards the field below
 	current []*rpc.Problem
@@ -44,7 +45,7 @@ type finding struct {
 	cause string
 }
 
-// A period is the time in which a condition was true.
+// A period is the latest time in which a condition was true without a break.
 type period struct{ first, last time.Time }
 
 // New returns a monitor that also registers all metrics with next.
@@ -120,9 +121,15 @@ func (m *Monitor) evaluate(now time.Time) {
 	for i, r := range Rules {
 		for _, cause := range r.causes(m.samples) {
 			f := finding{i, cause}
-			m.found[f] = period{first: cmp.Or(m.found[f].first, now), last: now}
+			p, known := m.found[f]
+			if !known || p.last.Before(m.evaluatedAt) {
+				p.first = now
+			}
+			p.last = now
+			m.found[f] = p
 		}
 	}
+	m.evaluatedAt = now
 
 	var current []*rpc.Problem
 	for f, p := range m.found {
@@ -132,6 +139,7 @@ func (m *Monitor) evaluate(now time.Time) {
 		case now.Sub(p.first) >= r.pendingFor:
 			reported := r.Kind.Because("%s", f.cause)
 			reported.Ended = p.last.Before(now)
+			reported.SinceMs = p.first.Add(-r.causeAge).UnixMilli()
 			current = append(current, reported)
 		}
 	}
@@ -158,7 +166,7 @@ func (m *Monitor) Problems(others ...*rpc.Problem) []*rpc.Problem {
 		if len(cause) > maxCause {
 			cause = cause[:maxCause] + "..."
 		}
-		all[i] = &rpc.Problem{Kind: p.GetKind(), Cause: strings.ToValidUTF8(cause, "?"), Ended: p.GetEnded()}
+		all[i] = &rpc.Problem{Kind: p.GetKind(), Cause: strings.ToValidUTF8(cause, "?"), Ended: p.GetEnded(), SinceMs: p.GetSinceMs()}
 	}
 	return all
 }

@@ -90,3 +90,36 @@ func TestKeptProblemIsMarkedAsEnded(t *testing.T) {
 		}
 	}
 }
+
+func TestProblemSaysWhenItsCauseBegan(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	for name, c := range map[string]struct {
+		metric, label string
+		valueAt       func(elapsed time.Duration) float64
+		want          time.Duration // after start
+	}{
+		"it was pending": {metric: "barrage_core_placement_blocked", label: "placement", want: time.Minute, valueAt: func(elapsed time.Duration) float64 {
+			return elapsed.Truncate(time.Minute).Minutes()
+		}},
+		"its condition is an age": {metric: "barrage_webhook_behind_seconds", label: "webhook", want: problem.ReportEvery, valueAt: time.Duration.Seconds},
+		"a rare event happens again": {metric: "barrage_replica_log_overruns_total", label: "shard", want: 11 * time.Minute, valueAt: func(elapsed time.Duration) float64 {
+			return (elapsed + 9*time.Minute).Truncate(10 * time.Minute).Minutes()
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := New(prometheus.NewRegistry())
+			var elapsed time.Duration
+			value := func() float64 { return c.valueAt(elapsed) }
+			promauto.With(m).NewGaugeFunc(prometheus.GaugeOpts{Name: c.metric, ConstLabels: prometheus.Labels{c.label: "1"}}, value)
+
+			for ; elapsed <= 11*time.Minute; elapsed += problem.ReportEvery {
+				m.evaluate(start.Add(elapsed))
+			}
+
+			want := start.Add(c.want).UnixMilli()
+			if got := m.Problems(); len(got) != 1 || got[0].GetSinceMs() != want {
+				t.Errorf("got %v, want one problem with since_ms=%d", got, want)
+			}
+		})
+	}
+}
