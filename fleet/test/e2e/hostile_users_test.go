@@ -416,33 +416,37 @@ func joinAndLeave(t *testing.T, g *target, _ attack) {
 	const times = 700
 	commands := metric(t, g.Edges[0], "barrage_edge_lane_commands_total")
 	c := g.caller(t, 1, "restless")
+	firstJoin := c.id + 1
 	go func() {
 		for range times {
 			c.send(joinFrame("revolving"))
 			c.send(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "revolving"}}})
 		}
 	}()
-	joined := 0
+	taken := 0
 	for responses := 0; responses < 2*times; {
 		f := c.read()
 		if f.GetId() == 0 {
 			continue
 		}
 		responses++
+
+		// A leave cancels a join that is still under way. While core loads the room, that can be every join.
+		isJoin := (f.GetId()-firstJoin)%2 == 0
 		switch e := f.GetError(); {
-		case f.GetJoined() != nil:
-			joined++
+		case f.GetJoined() != nil, isJoin && protocol.Code(e.GetCode()) == protocol.NotJoined:
+			taken++
 		case e != nil && !slices.Contains([]protocol.Code{protocol.RateLimited, protocol.NotJoined, protocol.AlreadyJoined}, protocol.Code(e.GetCode())):
 			t.Fatalf("got %v", f)
 		}
 	}
-	t.Logf("%d joins were taken", joined)
-	if joined == 0 {
-		t.Errorf("%d of %d joins were taken", joined, times)
+	t.Logf("%d joins were taken", taken)
+	if taken == 0 {
+		t.Errorf("%d of %d joins were taken", taken, times)
 	}
 	// The bystanders' messages are commands too.
 	if grown := metric(t, g.Edges[0], "barrage_edge_lane_commands_total") - commands; grown > times/2 {
-		t.Errorf("%v commands went to core for %d joins", grown, joined)
+		t.Errorf("%v commands went to core for %d joins", grown, taken)
 	} else {
 		t.Logf("%v commands went to core", grown)
 	}
