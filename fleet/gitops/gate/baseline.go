@@ -20,7 +20,7 @@ const (
 
 // A baseline is a cluster's service before its wave. It is stored in Git, where later releases must be able to read it.
 type baseline struct {
-	AtMs     int64                `json:"at_ms,omitempty"` // a cause that began before this time is older than the change
+	AtMs     int64                `json:"at_ms,omitempty"` // when it was taken
 	Users    float64              `json:"users,omitempty"`
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
 	Problems []string             `json:"problems,omitempty"`  // keys of troubles
@@ -46,7 +46,16 @@ func parseBaselines(text string) (byCluster map[string]*baseline) {
 
 // had reports whether a trouble is older than the change. Status lists some problems only minutes after their cause began.
 func (b *baseline) had(key string, found *trouble) bool {
-	return slices.Contains(b.Problems, key) || found.causedAtMs != 0 && found.causedAtMs < b.AtMs
+	return slices.Contains(b.Problems, key) || b.causeAge(found) >= olderAfter
+}
+
+// causeAge returns how long the cause of a trouble had lasted before the change; 0: not at all, or it is unknown.
+// A short time proves nothing: the change may have prolonged a burst, or the pod's clock may be behind.
+func (b *baseline) causeAge(found *trouble) time.Duration {
+	if found.causedAtMs == 0 {
+		return 0
+	}
+	return time.Duration(max(b.AtMs-found.causedAtMs, 0)) * time.Millisecond
 }
 
 // baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.

@@ -198,9 +198,10 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 			older = append(older, found.text+" (or so it may have been: the list could not be read then)")
 		default:
 			cameWithChange := !t.tookOver && t.began.Sub(found.since) <= promptWithin && found.since.Sub(later(t.began, t.oldEdgesAt)) <= promptWithin
+			mayBeOlder := before.causeAge(found) > 0
 			harms = append(harms, harm{
 				text: found.text, lasting: found.lasted >= found.patience, isProblem: true, isSilence: found.isSilence,
-				unproven: !cameWithChange || found.isEverywhere || found.isOnFewPods || t.isNewInControl(r, key),
+				unproven: !cameWithChange || mayBeOlder || found.isEverywhere || found.isOnFewPods || t.isNewInControl(r, key),
 			})
 		}
 	}

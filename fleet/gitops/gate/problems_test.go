@@ -84,6 +84,11 @@ func TestProblemsAreCompared(t *testing.T) {
 		"the same of the whole service": {
 			change: func(w *world) { w.eu.Problems = listedSince(problem.WebhookBehind, "", w.now.Add(-10*time.Minute)) }, within: 20 * time.Second, want: "passed",
 		},
+		// That may be a burst which the change's harm has prolonged, or a pod's clock that is behind.
+		"one whose cause began just before the wave": {
+			change: func(w *world) { w.eu.Problems = listedSince(problem.SlowConsumers, "eu", w.now.Add(-45*time.Second)) },
+			within: 100 * time.Second, want: "failed: status lists slow-consumers", unproven: true,
+		},
 		"one whose cause began while the wave was applied": {
 			change: func(w *world) { w.eu.Problems = listedSince(problem.DiskNearlyFull, "eu", w.now.Add(-20*time.Second)) },
 			within: 100 * time.Second, want: "failed: status lists disk-nearly-full",
