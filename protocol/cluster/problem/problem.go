@@ -117,7 +117,9 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 		since := time.UnixMilli(r.GetSinceMs())
 		hasEdges := slices.ContainsFunc(st.GetState().GetEdges(), func(e *rpc.Edge) bool { return e.GetRegion() == r.GetName() })
 		if hasEdges && r.GetState() != rpc.RegionActive && now.Sub(since) > maxOutOfService {
-			l.add(r.GetName(), "", RegionOutOfService.Because("region %s has been %s since %s", r.GetName(), r.GetState(), since.UTC().Format(time.RFC3339)))
+			forgotten := RegionOutOfService.Because("region %s has been %s since %s", r.GetName(), r.GetState(), since.UTC().Format(time.RFC3339))
+			forgotten.SinceMs = r.GetSinceMs()
+			l.add(r.GetName(), "", forgotten)
 		}
 	}
 
@@ -138,7 +140,8 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 		)
 	})
 
-	// Several nodes may have the same report, or may have found the same problem at different times. The earliest stays.
+	// Several nodes may have the same report, or may have found the same problem at different times. The earliest time
+	// stays, unless a node does not know its own.
 	causes := slices.CompactFunc(l, func(a, b Item) bool {
 		a.SinceMs = b.SinceMs
 		return a == b

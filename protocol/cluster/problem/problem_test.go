@@ -95,6 +95,19 @@ func TestList(t *testing.T) {
 	}
 }
 
+func TestForgottenRegionSaysSinceWhen(t *testing.T) {
+	drainedAt := time.Unix(1000, 0)
+	st := cluster("abc", 0)
+	st.State.Edges[0].Region = "a"
+	st.State.Regions = []*rpc.Region{{Name: "a", State: rpc.RegionDraining, SinceMs: drainedAt.UnixMilli()}}
+
+	got := List(st, drainedAt.Add(25*time.Hour))
+
+	if len(got) != 1 || got[0].SinceMs != drainedAt.UnixMilli() {
+		t.Errorf("got %+v, want one problem with since_ms=%d", got, drainedAt.UnixMilli())
+	}
+}
+
 func TestNodeBehindBadLinkIsNotDown(t *testing.T) {
 	// Only n2 hears from the edge, and it has responded through n1.
 	st := cluster("abc", 0)

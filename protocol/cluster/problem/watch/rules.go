@@ -64,7 +64,8 @@ func increases(label, value string) func([]series) bool {
 // sustained is longer than a single burst stays in the window, such as the errors during an election.
 const sustained = windowLength + 30*time.Second
 
-// maxWebhookDelay is the age at which an undelivered event is a problem.
+// maxWebhookDelay is the age at which an undelivered event is a problem. That age is also the age of the cause. The time
+// since a last success, such as a backup, is not: the next attempt, which failed, may have come much later.
 const maxWebhookDelay = 10 * time.Minute
 
 // Rules has the conditions that a process finds in its metrics. It must not be changed.
