@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/quorum"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
@@ -95,6 +96,8 @@ func (s *simulation) maybeMerge(oneIn int) {
 	if s.chance(4) {
 		s.edit(&d)
 	}
+
+	s.maybeBeginBacklog()
 	s.merge(d)
 }
 
@@ -174,6 +177,7 @@ func (s *simulation) settle() {
 	for _, c := range s.clusters {
 		c.unreachable = false
 		c.hasOlderProblem = false
+		c.backlogSince = time.Time{}
 		c.lacksMachines = false
 		c.fetched = s.head()
 		s.reconcile(c)

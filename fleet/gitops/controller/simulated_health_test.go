@@ -15,6 +15,8 @@ import (
 // edges cannot be measured.
 var healthFaults = []string{"crash", "unfiltered", "cutoff", "silent"}
 
+const backlogListedAfter = 2 * time.Minute
+
 func (s *simulation) readHealth(reading *gate.Reading) {
 	c := s.cluster(reading.Cluster)
 	c.users.Problems = nil
@@ -24,6 +26,9 @@ func (s *simulation) readHealth(reading *gate.Reading) {
 		}
 		if other.hasOlderProblem {
 			c.users.Problems = append(c.users.Problems, problem.Item{Kind: problem.CertificateExpires, Region: other.region()})
+		}
+		if since := other.backlogSince; !since.IsZero() && time.Since(since) >= backlogListedAfter {
+			c.users.Problems = append(c.users.Problems, problem.Item{Kind: problem.WebhookBehind, Region: other.region(), SinceMs: since.UnixMilli()})
 		}
 		if slices.ContainsFunc(other.voters, func(v *simulatedVoter) bool { return v.dead }) {
 			c.users.Problems = append(c.users.Problems, problem.Item{Kind: problem.ReplicaMissing, Region: other.region()})
@@ -57,16 +62,32 @@ func (s *simulation) hasApplied(c *simulatedCluster) bool {
 // disturbHealth begins and ends problems that no change has caused.
 func (s *simulation) disturbHealth(flips func(faulty bool) bool) {
 	for _, c := range s.clusters {
-		// A problem that begins together with a wave cannot be told from one that the wave brings.
-		if flips(c.hasOlderProblem) && (c.hasOlderProblem || s.model.current == nil && s.watcher.Repo.Unfinished() == nil) {
+		if flips(c.hasOlderProblem) && (c.hasOlderProblem || s.isIdle()) {
 			c.hasOlderProblem = !c.hasOlderProblem
 			s.Log(c.name, "has an older problem:", c.hasOlderProblem)
+		}
+		if !c.backlogSince.IsZero() && flips(true) {
+			c.backlogSince = time.Time{}
+			s.Log(c.name, "has worked off its backlog")
 		}
 		if flips(c.lacksMachines) && (c.lacksMachines || s.hasApplied(c)) {
 			c.lacksMachines = !c.lacksMachines
 			s.Log(c.name, "lacks machines:", c.lacksMachines)
 		}
 	}
+}
+
+// maybeBeginBacklog is called before a merge. It gives the first cluster a problem that status lists only during its wave.
+func (s *simulation) maybeBeginBacklog() {
+	if c := s.clusters[0]; c.backlogSince.IsZero() && s.chance(3) && s.isIdle() {
+		c.backlogSince = time.Now().Add(-backlogListedAfter / 2)
+		s.Log(c.name, "has a backlog that is not listed yet")
+	}
+}
+
+// isIdle reports whether an older problem may begin. One that begins with a wave cannot be told from one that the wave brings.
+func (s *simulation) isIdle() bool {
+	return s.model.current == nil && s.watcher.Repo.Unfinished() == nil
 }
 
 // checkBlame checks that only a change with a fault fails. d is the fleet file of the rollout.

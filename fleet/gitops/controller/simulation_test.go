@@ -68,8 +68,9 @@ type simulatedCluster struct {
 	noSecret    bool // new edges wait for one
 	users       gatetest.Edges
 
-	hasOlderProblem bool // status lists one, whatever runs
-	lacksMachines   bool // so the health check of its edges fails
+	hasOlderProblem bool      // status lists one, whatever runs
+	backlogSince    time.Time // the cause of another one, which status lists only after backlogListedAfter
+	lacksMachines   bool      // so the health check of its edges fails
 }
 
 type simulatedPart struct {
