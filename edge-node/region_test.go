@@ -139,3 +139,25 @@ func TestLimitedDrainMovesOnlyItsQuota(t *testing.T) {
 	core.PutRegions(inState("eu", rpc.RegionLost))
 	await.True(t, "a lost region asks all clients to move", func() bool { return len(requests()) >= 13 })
 }
+
+// The spare capacity elsewhere goes up and down while edges start there, and while the clients of a lost region arrive.
+func TestEdgeReportsDrainThatWasLimitedInBetween(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	core := startCore(t)
+	e := startEdge(t, core, func(c *Config) { c.Drain = 100 * time.Millisecond })
+	core.PutEdge(&rpc.Edge{Incarnation: 8, Name: "free", Region: "us", Endpoints: []string{"ws://free.example"}})
+	client := enter(t, e, "tcp", "ann")
+	reportsDraining := func() bool { return core.Edge(e.core.Incarnation()).GetDraining() }
+
+	core.PutRegions(inState("eu", rpc.RegionDraining))
+	await.True(t, "the client is asked to move", func() bool { return len(client.received(isReconnect)) == 1 })
+
+	core.SetDrainQuota(&rpc.DrainQuota{Limited: true, Clients: 1, Targets: []uint64{8}})
+	await.True(t, "the client is asked again, within the quota", func() bool { return len(client.received(isReconnect)) == 2 })
+	await.True(t, "core knows that the edge accepts clients", func() bool { return !reportsDraining() })
+
+	_ = client.conn.Close() // as if it had moved
+	core.SetDrainQuota(&rpc.DrainQuota{Targets: []uint64{8}})
+	await.True(t, "core knows that the edge redirects clients", reportsDraining)
+}

@@ -109,7 +109,8 @@ func (s *Server) watchRegion() {
 	tick := time.NewTicker(drainStep)
 	defer tick.Stop()
 
-	redirecting := false
+	redirecting := false // as core was last told
+	hasDrained := false
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -117,20 +118,24 @@ func (s *Server) watchRegion() {
 		case <-tick.C:
 		}
 
-		if s.Router.RedirectsClients() != redirecting {
+		hasChanged := s.Router.RedirectsClients() != redirecting
+		if hasChanged {
 			redirecting = !redirecting
 			s.Log.Info("this region's state has changed", "region", s.Region, "left", redirecting, "sessions", s.Count())
+		}
+
+		// A report also has the number of clients, and operators wait until core knows that they are gone.
+		if hasChanged || hasDrained {
 			s.Core.SetRedirecting(redirecting)
 		}
 
-		if redirecting && s.Count() > 0 && !s.draining.Load() {
+		hasDrained = false
+		switch {
+		case s.draining.Load():
+		case redirecting && s.Count() > 0:
 			s.drainRegion()
-			// Report again, even if the value is unchanged, so that core learns that the clients are gone. Operators wait for
-			// that.
-			s.Core.SetRedirecting(s.Router.RedirectsClients())
-		}
-
-		if s.Router.DrainLimited() && !s.draining.Load() {
+			hasDrained = true
+		case !redirecting && s.Router.DrainLimited():
 			s.moveQuota()
 		}
 	}
