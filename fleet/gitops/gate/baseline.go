@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/experience"
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 )
 
 const (
@@ -16,6 +17,8 @@ const (
 	minBaseline = 5 * time.Second
 	// olderAfter is how long a symptom must have lasted before a wave to be an older problem, and not an election.
 	olderAfter = 2 * experience.Window
+	// minCauseAge is the same for the cause of a problem that was not listed yet. A single burst seems to last that long.
+	minCauseAge = watch.WindowLength
 )
 
 // A baseline is a cluster's service before its wave. It is stored in Git, where later releases must be able to read it.
@@ -46,16 +49,8 @@ func parseBaselines(text string) (byCluster map[string]*baseline) {
 
 // had reports whether a trouble is older than the change. Status lists some problems only minutes after their cause began.
 func (b *baseline) had(key string, found *trouble) bool {
-	return slices.Contains(b.Problems, key) || b.causeAge(found) >= olderAfter
-}
-
-// causeAge returns how long the cause of a trouble had lasted before the change; 0: not at all, or it is unknown.
-// A short time proves nothing: the change may have prolonged a burst, or the pod's clock may be behind.
-func (b *baseline) causeAge(found *trouble) time.Duration {
-	if found.causedAtMs == 0 {
-		return 0
-	}
-	return time.Duration(max(b.AtMs-found.causedAtMs, 0)) * time.Millisecond
+	hasOlderCause := found.causedAtMs != 0 && b.AtMs-found.causedAtMs >= minCauseAge.Milliseconds()
+	return slices.Contains(b.Problems, key) || hasOlderCause
 }
 
 // baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 )
 
 const (
@@ -42,6 +44,7 @@ type trouble struct {
 	causedAtMs int64 // the earliest problem.Item.SinceMs; 0: unknown
 
 	isListed     bool
+	isListedLate bool // so its cause may be older than the wave, which a process that the wave has started cannot know
 	isEverywhere bool // it belongs to no region
 	isOnFewPods  bool // so the cause may be their machine
 	isSilence    bool // a process only does not respond, as when its machine fails
@@ -103,7 +106,7 @@ func findListed(reading Reading) map[string]*trouble {
 		if known := found[key]; known == nil || known.isSilence {
 			found[key] = &trouble{
 				text: fmt.Sprintf("status lists %s: %s", item.Kind, item), patience: problemPatience,
-				isListed: true, isEverywhere: item.Region == "", isSilence: item.Unreachable(),
+				isListed: true, isListedLate: watch.IsReportedLate(item.Kind), isEverywhere: item.Region == "", isSilence: item.Unreachable(),
 			}
 		}
 
@@ -198,10 +201,9 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 			older = append(older, found.text+" (or so it may have been: the list could not be read then)")
 		default:
 			cameWithChange := !t.tookOver && t.began.Sub(found.since) <= promptWithin && found.since.Sub(later(t.began, t.oldEdgesAt)) <= promptWithin
-			mayBeOlder := before.causeAge(found) > 0
 			harms = append(harms, harm{
 				text: found.text, lasting: found.lasted >= found.patience, isProblem: true, isSilence: found.isSilence,
-				unproven: !cameWithChange || mayBeOlder || found.isEverywhere || found.isOnFewPods || t.isNewInControl(r, key),
+				unproven: !cameWithChange || found.isListedLate || found.isEverywhere || found.isOnFewPods || t.isNewInControl(r, key),
 			})
 		}
 	}

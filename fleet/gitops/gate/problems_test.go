@@ -84,14 +84,23 @@ func TestProblemsAreCompared(t *testing.T) {
 		"the same of the whole service": {
 			change: func(w *world) { w.eu.Problems = listedSince(problem.WebhookBehind, "", w.now.Add(-10*time.Minute)) }, within: 20 * time.Second, want: "passed",
 		},
-		// That may be a burst which the change's harm has prolonged, or a pod's clock that is behind.
-		"one whose cause began just before the wave": {
-			change: func(w *world) { w.eu.Problems = listedSince(problem.SlowConsumers, "eu", w.now.Add(-45*time.Second)) },
+		"one whose cause began just before the wave, and may be a burst that the change has prolonged": {
+			change: func(w *world) { w.eu.Problems = listedSince(problem.SlowConsumers, "eu", w.now.Add(-80*time.Second)) },
 			within: 100 * time.Second, want: "failed: status lists slow-consumers", unproven: true,
 		},
-		"one whose cause began while the wave was applied": {
+		"one that is listed late, by a new pod that cannot know how old its cause is": {
 			change: func(w *world) { w.eu.Problems = listedSince(problem.DiskNearlyFull, "eu", w.now.Add(-20*time.Second)) },
-			within: 100 * time.Second, want: "failed: status lists disk-nearly-full",
+			within: 100 * time.Second, want: "failed: status lists disk-nearly-full", unproven: true,
+		},
+		"one that is listed late, without a date": {
+			change: func(w *world) { w.eu.Problems = listed(problem.PredictorCannotScale, "eu") },
+			within: 100 * time.Second, want: "failed: status lists predictor-cannot-scale", unproven: true,
+		},
+		"one that is listed at once, and began while the wave was applied": {
+			change: func(w *world) {
+				w.eu.Problems = listedSince(problem.HookNotAnswering, "eu", w.now.Add(-20*time.Second))
+			},
+			within: 100 * time.Second, want: "failed: status lists hook-not-answering",
 		},
 		"the release before did not serve its problems": {
 			before: func(w *world) { w.eu.Old = true }, notUntil: 5 * time.Minute, within: 6 * time.Minute, want: "could not be read then",

@@ -53,6 +53,11 @@ func (r Rule) causes(w window) (causes []string) {
 	return causes
 }
 
+// IsReportedLate reports whether a process may report a problem of this kind only long after its cause began.
+func IsReportedLate(kind problem.Kind) bool {
+	return slices.ContainsFunc(Rules, func(r Rule) bool { return r.Kind == kind && r.pendingFor+r.causeAge > 0 })
+}
+
 func exceeds(limit float64) func([]series) bool {
 	return func(m []series) bool { return m[0].value() > limit }
 }
@@ -62,7 +67,7 @@ func increases(label, value string) func([]series) bool {
 }
 
 // sustained is longer than a single burst stays in the window, such as the errors during an election.
-const sustained = windowLength + 30*time.Second
+const sustained = WindowLength + 30*time.Second
 
 // maxWebhookDelay is the age at which an undelivered event is a problem. That age is also the age of the cause. The time
 // since a last success, such as a backup, is not: the next attempt, which failed, may have come much later.
@@ -105,7 +110,7 @@ var Rules = []Rule{
 		Kind: problem.ShardNearlyFull, Metrics: []string{"barrage_replica_apply_seconds"}, by: "shard", pendingFor: 10 * time.Minute,
 		except: []string{"0"}, // the remedy is a split, and the control shard cannot be split
 		cause:  "shard %s is busy more than 70%% of the time",
-		when:   func(m []series) bool { return m[0].increase() > 0.7*windowLength.Seconds() },
+		when:   func(m []series) bool { return m[0].increase() > 0.7*WindowLength.Seconds() },
 	},
 	{
 		Kind: problem.EdgeWithoutCore, Metrics: []string{"barrage_edge_core_useless"}, pendingFor: sustained,

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// windowLength is the time over which counters are compared.
-	windowLength = time.Minute
+	// WindowLength is the time over which counters are compared.
+	WindowLength = time.Minute
 	// With these limits, a report is never too large for a core node.
 	maxProblems = 24
 	maxCause    = 512 // bytes
@@ -115,7 +115,7 @@ func (m *Monitor) Run(ctx context.Context, report func(context.Context)) {
 
 func (m *Monitor) evaluate(now time.Time) {
 	families, _ := m.kept.Gather() // it returns what it could read, and /metrics shows the error
-	m.samples = slices.DeleteFunc(m.samples, func(s sample) bool { return now.Sub(s.at) > windowLength })
+	m.samples = slices.DeleteFunc(m.samples, func(s sample) bool { return now.Sub(s.at) > WindowLength })
 	m.samples = append(m.samples, sample{now, families})
 
 	for i, r := range Rules {
