@@ -158,7 +158,7 @@ func remainingWork(view regionView) string {
 		case !e.Draining && view.Failover.Missing == 0:
 			parts = append(parts, fmt.Sprintf("%s keeps its clients: it has not received the change yet, waits until moved clients are counted, or no other active region has an edge", name))
 		case e.Draining && e.Sessions > 0 && view.Failover.Missing > 0:
-			parts = append(parts, fmt.Sprintf("%s sends its clients away without waiting for room: it is stopping, or it or its core node is not upgraded", name))
+			parts = append(parts, fmt.Sprintf("%s sends its clients away without waiting for room: there was room a moment ago, it is stopping, or it or its core node is not upgraded", name))
 		case e.Sessions > 0:
 			parts = append(parts, human.Count(e.Sessions, "session", "sessions")+" on "+name)
 		}

@@ -146,5 +146,10 @@ func describeOutOfService(region *rpc.Region) string {
 	if region.GetReason() != "" {
 		text += " (" + region.GetReason() + ")"
 	}
-	return text + ", so it gets no clients; barrage region return " + region.GetName() + " ends that"
+
+	effect := "it gets no clients"
+	if region.GetState() == rpc.RegionDraining {
+		effect = "its clients move as far as other regions have spare capacity"
+	}
+	return fmt.Sprintf("%s, so %s; barrage region return %s ends that", text, effect, region.GetName())
 }

@@ -35,6 +35,7 @@ us      good      4      -             -                       200ms    300ms
 
 func TestRegionsOutOfServiceAreShown(t *testing.T) {
 	st := &rpc.ClusterStatusResponse{State: &rpc.ControlState{Regions: []*rpc.Region{
+		{Name: "ap", State: rpc.RegionDraining},
 		{Name: "closed", State: rpc.RegionDrained},
 		{Name: "eu", State: rpc.RegionLost, Reason: "bad tunnel"},
 		{Name: "us", State: rpc.RegionDrained},
@@ -44,6 +45,7 @@ func TestRegionsOutOfServiceAreShown(t *testing.T) {
 	got := format(st, problem.Summary{Service: rows, Survives: "nothing"})
 
 	want := `survives  nothing
+region    ap is draining, so its clients move as far as other regions have spare capacity; barrage region return ap ends that
 region    eu is lost (bad tunnel), so it gets no clients; barrage region return eu ends that
 region    us is drained, so it gets no clients; barrage region return us ends that
 
