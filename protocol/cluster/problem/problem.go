@@ -99,6 +99,7 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 	l.blameSlowNodes(st)
 	l.confirmAddresses(st)
 	l.confirmMissingSecrets(st)
+	l.detachBacklogs()
 	if st.GetState().GetCluster() != "" {
 		l.excuseFollowers(st)
 		l.blameBadLinks(st, badLinks)

@@ -3,11 +3,19 @@ package problem
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-const noWebhookSecret = "it delivers no webhooks, because webhooks.secret is not set"
+const (
+	// MaxWebhookDelay is the age at which an undelivered event is a problem.
+	MaxWebhookDelay = 10 * time.Minute
+	// WebhookBacklog follows the webhook's name in the cause of that problem.
+	WebhookBacklog = "has undelivered events that are more than 10 minutes old"
+
+	noWebhookSecret = "it delivers no webhooks, because webhooks.secret is not set"
+)
 
 // NoWebhookSecret returns the problem of a federation process that cannot sign deliveries.
 func NoWebhookSecret() *rpc.Problem { return WebhookBehind.Because(noWebhookSecret) }
@@ -24,6 +32,16 @@ func (l *list) confirmMissingSecrets(st *rpc.ClusterStatusResponse) {
 		if slices.ContainsFunc(n.GetKnownProblems().GetReports(), delivers) {
 			*l = slices.DeleteFunc(*l, func(item Item) bool { return item.Cause == noWebhookSecret })
 			return
+		}
+	}
+}
+
+// detachBacklogs removes the region from the backlogs of webhooks. A backlog moves with its queue, which a process of any
+// region may take over, as in a rollout. The source stays, because it has the errors.
+func (l list) detachBacklogs() {
+	for i, item := range l {
+		if item.Kind == WebhookBehind && strings.HasSuffix(item.Cause, WebhookBacklog) {
+			l[i].Region = ""
 		}
 	}
 }

@@ -18,14 +18,14 @@ type Rule struct {
 	by         string                // a label; the rule is evaluated for each of its values, which replaces %s in cause
 	except     []string              // values of that label to which the rule does not apply
 	pendingFor time.Duration         // how long the condition must be true before the problem is reported, like an alert's "for"
-	causeAge   time.Duration         // how long the cause has lasted when the condition becomes true
+	isAge      bool                  // the first metric is the age of the cause in seconds. A time since a last success is not: the failure may have come much later
 	keep       time.Duration         // how long the problem is still reported afterwards; set for rare events
 	cause      string                // the text of the problem
 	when       func(m []series) bool // the condition; m[i] is the series of Metrics[i]
 }
 
-// causes returns a text for each value of the label r.by for which the condition is true.
-func (r Rule) causes(w window) (causes []string) {
+// causes returns a text for each value of the label r.by for which the condition is true, with the cause's age if the metric has it.
+func (r Rule) causes(w window) map[string]time.Duration {
 	first := series{window: w, name: r.Metrics[0]}
 	var groups []string
 	for _, m := range first.metricsIn(first.newest()) {
@@ -34,28 +34,41 @@ func (r Rule) causes(w window) (causes []string) {
 		}
 	}
 
+	ageOf := map[string]time.Duration{}
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
 		var all []series
 		for _, name := range r.Metrics {
 			all = append(all, series{window: w, name: name}.where(r.by, group))
 		}
-		switch {
-		case !r.when(all):
-		case r.by == "":
-			causes = append(causes, r.cause)
-		case r.by == "shard" && group == "0":
-			causes = append(causes, fmt.Sprintf(r.cause, survey.ShardName(0)))
-		default:
-			causes = append(causes, fmt.Sprintf(r.cause, group))
+		if !r.when(all) {
+			continue
 		}
+
+		var age time.Duration
+		if r.isAge {
+			age = time.Duration(all[0].value() * float64(time.Second))
+		}
+		ageOf[r.causeIn(group)] = age
 	}
-	return causes
+	return ageOf
+}
+
+// causeIn returns the problem's text for a value of the label r.by.
+func (r Rule) causeIn(group string) string {
+	switch {
+	case r.by == "":
+		return r.cause
+	case r.by == "shard" && group == "0":
+		return fmt.Sprintf(r.cause, survey.ShardName(0))
+	default:
+		return fmt.Sprintf(r.cause, group)
+	}
 }
 
 // IsReportedLate reports whether a process may report a problem of this kind only long after its cause began.
 func IsReportedLate(kind problem.Kind) bool {
-	return slices.ContainsFunc(Rules, func(r Rule) bool { return r.Kind == kind && r.pendingFor+r.causeAge > 0 })
+	return slices.ContainsFunc(Rules, func(r Rule) bool { return r.Kind == kind && (r.pendingFor > 0 || r.isAge) })
 }
 
 func exceeds(limit float64) func([]series) bool {
@@ -68,10 +81,6 @@ func increases(label, value string) func([]series) bool {
 
 // sustained is longer than a single burst stays in the window, such as the errors during an election.
 const sustained = WindowLength + 30*time.Second
-
-// maxWebhookDelay is the age at which an undelivered event is a problem. That age is also the age of the cause. The time
-// since a last success, such as a backup, is not: the next attempt, which failed, may have come much later.
-const maxWebhookDelay = 10 * time.Minute
 
 // Rules has the conditions that a process finds in its metrics. It must not be changed.
 var Rules = []Rule{
@@ -143,9 +152,9 @@ var Rules = []Rule{
 		when:  exceeds(0),
 	},
 	{
-		Kind: problem.WebhookBehind, Metrics: []string{"barrage_webhook_behind_seconds"}, by: "webhook", causeAge: maxWebhookDelay,
-		cause: "webhook %s has undelivered events that are more than 10 minutes old",
-		when:  func(m []series) bool { return m[0].peak() > maxWebhookDelay.Seconds() },
+		Kind: problem.WebhookBehind, Metrics: []string{"barrage_webhook_behind_seconds"}, by: "webhook", isAge: true,
+		cause: "webhook %s " + problem.WebhookBacklog,
+		when:  func(m []series) bool { return m[0].peak() > problem.MaxWebhookDelay.Seconds() },
 	},
 	{
 		Kind: problem.PredictorBlind, Metrics: []string{"barrage_predictor_fresh_ratio"}, pendingFor: 5 * time.Minute,

@@ -46,7 +46,10 @@ type finding struct {
 }
 
 // A period is the latest time in which a condition was true without a break.
-type period struct{ first, last time.Time }
+type period struct {
+	first, last time.Time
+	causedAt    time.Time // before first, if a metric has the cause's age
+}
 
 // New returns a monitor that also registers all metrics with next.
 func New(next prometheus.Registerer) *Monitor {
@@ -119,11 +122,12 @@ func (m *Monitor) evaluate(now time.Time) {
 	m.samples = append(m.samples, sample{now, families})
 
 	for i, r := range Rules {
-		for _, cause := range r.causes(m.samples) {
+		for cause, age := range r.causes(m.samples) {
 			f := finding{i, cause}
 			p, known := m.found[f]
 			if !known || p.last.Before(m.evaluatedAt) {
 				p.first = now
+				p.causedAt = now.Add(-age)
 			}
 			p.last = now
 			m.found[f] = p
@@ -139,7 +143,7 @@ func (m *Monitor) evaluate(now time.Time) {
 		case now.Sub(p.first) >= r.pendingFor:
 			reported := r.Kind.Because("%s", f.cause)
 			reported.Ended = p.last.Before(now)
-			reported.SinceMs = p.first.Add(-r.causeAge).UnixMilli()
+			reported.SinceMs = p.causedAt.UnixMilli()
 			current = append(current, reported)
 		}
 	}

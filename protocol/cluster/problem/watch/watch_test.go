@@ -101,7 +101,13 @@ func TestProblemSaysWhenItsCauseBegan(t *testing.T) {
 		"it was pending": {metric: "barrage_core_placement_blocked", label: "placement", want: time.Minute, valueAt: func(elapsed time.Duration) float64 {
 			return elapsed.Truncate(time.Minute).Minutes()
 		}},
-		"its condition is an age": {metric: "barrage_webhook_behind_seconds", label: "webhook", want: problem.ReportEvery, valueAt: time.Duration.Seconds},
+		"its condition is an age": {metric: "barrage_webhook_behind_seconds", label: "webhook", want: 0, valueAt: time.Duration.Seconds},
+		"the process has taken an old backlog over": {metric: "barrage_webhook_behind_seconds", label: "webhook", want: -time.Hour, valueAt: func(elapsed time.Duration) float64 {
+			if elapsed < 10*time.Minute {
+				return 0
+			}
+			return (time.Hour + elapsed).Seconds()
+		}},
 		"a rare event happens again": {metric: "barrage_replica_log_overruns_total", label: "shard", want: 11 * time.Minute, valueAt: func(elapsed time.Duration) float64 {
 			return (elapsed + 9*time.Minute).Truncate(10 * time.Minute).Minutes()
 		}},
