@@ -74,7 +74,7 @@ func (h *history) baselineMissing() string {
 		switch found := h.troubles.byKey[key]; {
 		case !found.isOlder():
 			return "checking whether this is older than the change: " + found.text
-		case withdrawn != nil && !slices.Contains(withdrawn.Problems, key):
+		case withdrawn != nil && !withdrawn.had(key, found):
 			return "checking whether this ends without the change: " + found.text
 		}
 	}

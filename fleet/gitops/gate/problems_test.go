@@ -184,6 +184,35 @@ func TestSecondAttemptKeepsTheTimeOfTheFirst(t *testing.T) {
 	}
 }
 
+func TestSecondAttemptWaitsOnlyForAftermath(t *testing.T) {
+	firstAttempt := time.Unix(1e9, 0)
+	for name, c := range map[string]struct {
+		since time.Time
+		want  string
+	}{
+		"the problem began with the first attempt": {since: firstAttempt, want: "checking whether this ends without the change: status lists webhook-behind: its cause"},
+		"it is older, but was not listed then":     {since: firstAttempt.Add(-5 * time.Minute), want: ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			reading := gate.Reading{Cluster: "eu", Region: "eu", Withdrawn: `{"eu":{"at_ms":1000000000000,"listed":true}}`}
+			edges := busy()
+			edges.Problems = listedSince(problem.WebhookBehind, "", c.since)
+
+			var judge gate.Judge
+			var verdict gate.Verdict
+			for step := range 30 {
+				now := firstAttempt.Add(15*time.Minute + time.Duration(step)*every)
+				edges.Read(now, &reading)
+				verdict = judge.Observe(now, []gate.Reading{reading}, nil)["eu"]
+			}
+
+			if verdict.BlockedBy != c.want {
+				t.Errorf("got blocked by %q, want %q", verdict.BlockedBy, c.want)
+			}
+		})
+	}
+}
+
 func TestSampleStandsForAllEdges(t *testing.T) {
 	reading := gate.Reading{Cluster: "eu", Unread: 49}
 	busy().Read(time.Time{}, &reading)
