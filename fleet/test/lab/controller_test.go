@@ -127,6 +127,7 @@ func (f *fleet) pushesImage() {
 		return strings.Contains(f.runningImages("us"), digest)
 	})
 	f.killsController()
+	f.awaitCommit(since, "1.9.0 for wave 3 of 3")
 	f.awaitCommit(since, "1.9.0"+completed)
 	f.awaitImage(digest, f.regions()...)
 }
