@@ -1,7 +1,9 @@
 package problem
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -25,5 +27,18 @@ func TestOverloadNamesTheLargestSender(t *testing.T) {
 	want := `the leaders stay. Messages come to 700 B a second; the largest sender is "eve" on edge e1, with 500 B a second`
 	if got := items[0].Cause; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestOverloadOfEveryLeaderBelongsToNoRegion(t *testing.T) {
+	const source = CoreNodeSource + "a"
+	st := cluster("a", 0)
+	st.Nodes[0].KnownProblems.Reports = []*rpc.ProblemReport{{Region: "eu", Source: source, Problems: []*rpc.Problem{CoreOverloaded.Because("the leaders stay")}}}
+
+	got := List(st, time.Time{})
+
+	want := Item{Kind: CoreOverloaded, Source: source, Cause: "the leaders stay", Runbook: CoreOverloaded.Runbook()}
+	if !slices.Contains(got, want) {
+		t.Errorf("got %#v, want %#v among them", got, want)
 	}
 }

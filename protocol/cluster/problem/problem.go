@@ -99,7 +99,6 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 	l.blameSlowNodes(st)
 	l.confirmAddresses(st)
 	l.confirmMissingSecrets(st)
-	l.detachBacklogs()
 	if st.GetState().GetCluster() != "" {
 		l.excuseFollowers(st)
 		l.blameBadLinks(st, badLinks)
@@ -125,14 +124,7 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 	}
 
 	l.explainByDrill(drill)
-
-	// Each core machine finds this, and it is not the fault of any.
-	for i, item := range l {
-		if item.Kind == BackupsStopped {
-			l[i].Region = ""
-			l[i].Source = ""
-		}
-	}
+	l.detachFromRegions()
 
 	slices.SortFunc(l, func(a, b Item) int {
 		return cmp.Or(
@@ -159,6 +151,20 @@ func (l *list) add(region, source string, problems ...*rpc.Problem) {
 			Kind: kind, Region: region, Source: source, Cause: p.GetCause(), Runbook: kind.Runbook(),
 			Ended: p.GetEnded(), SinceMs: p.GetSinceMs(),
 		})
+	}
+}
+
+// detachFromRegions marks the problems that are not the fault of the region that reports them.
+func (l list) detachFromRegions() {
+	for i, item := range l {
+		switch {
+		case item.Kind == BackupsStopped, // each core machine finds this
+			item.isWebhookBacklog(): // the processes of all regions take turns to retry
+			l[i].Region = ""
+			l[i].Source = ""
+		case item.Kind == CoreOverloaded: // it moves with the leaders
+			l[i].Region = ""
+		}
 	}
 }
 

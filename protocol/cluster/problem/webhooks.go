@@ -36,12 +36,6 @@ func (l *list) confirmMissingSecrets(st *rpc.ClusterStatusResponse) {
 	}
 }
 
-// detachBacklogs removes the region from the backlogs of webhooks. A backlog moves with its queue, which a process of any
-// region may take over, as in a rollout. The source stays, because it has the errors.
-func (l list) detachBacklogs() {
-	for i, item := range l {
-		if item.Kind == WebhookBehind && strings.HasSuffix(item.Cause, WebhookBacklog) {
-			l[i].Region = ""
-		}
-	}
+func (e Item) isWebhookBacklog() bool {
+	return e.Kind == WebhookBehind && strings.HasSuffix(e.Cause, WebhookBacklog)
 }

@@ -23,19 +23,24 @@ func TestMissingWebhookSecretCountsOnlyIfNoProcessDelivers(t *testing.T) {
 	}
 }
 
-// A rollout restarts federation processes, and so moves their queues into other regions.
+// While a receiver is down, the federation processes of all regions take turns with its queues.
 func TestWebhookBacklogBelongsToNoRegion(t *testing.T) {
-	const source = FederationSource + "f1"
-	backlog := WebhookBehind.Because("webhook shop has undelivered events that are more than 10 minutes old")
+	const cause = "webhook shop has undelivered events that are more than 10 minutes old"
+	backlogSince := func(sinceMs int64) *rpc.Problem {
+		return &rpc.Problem{Kind: string(WebhookBehind), Cause: cause, SinceMs: sinceMs}
+	}
 	refused := WebhookBehind.Because("it may not connect to the receiver of webhook shop")
 	st := cluster("a", 0)
-	st.Nodes[0].KnownProblems.Reports = []*rpc.ProblemReport{{Region: "eu", Source: source, Problems: []*rpc.Problem{backlog, refused}}}
+	st.Nodes[0].KnownProblems.Reports = []*rpc.ProblemReport{
+		{Region: "eu", Source: FederationSource + "f1", Problems: []*rpc.Problem{backlogSince(2000), refused}},
+		{Region: "us", Source: FederationSource + "f2", Problems: []*rpc.Problem{backlogSince(1000)}},
+	}
 
 	got := List(st, time.Time{})
 
 	want := []Item{
-		{Kind: WebhookBehind, Source: source, Cause: backlog.GetCause(), Runbook: WebhookBehind.Runbook()},
-		{Kind: WebhookBehind, Region: "eu", Source: source, Cause: refused.GetCause(), Runbook: WebhookBehind.Runbook()},
+		{Kind: WebhookBehind, Cause: cause, Runbook: WebhookBehind.Runbook(), SinceMs: 1000},
+		{Kind: WebhookBehind, Region: "eu", Source: FederationSource + "f1", Cause: refused.GetCause(), Runbook: WebhookBehind.Runbook()},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %#v, want %#v", got, want)

@@ -47,7 +47,7 @@ func (r Rule) causes(w window) map[string]time.Duration {
 
 		var age time.Duration
 		if r.isAge {
-			age = time.Duration(all[0].value() * float64(time.Second))
+			age = time.Duration(all[0].peak() * float64(time.Second))
 		}
 		ageOf[r.causeIn(group)] = age
 	}

@@ -127,7 +127,10 @@ func (m *Monitor) evaluate(now time.Time) {
 			p, known := m.found[f]
 			if !known || p.last.Before(m.evaluatedAt) {
 				p.first = now
-				p.causedAt = now.Add(-age)
+				p.causedAt = now
+			}
+			if causedAt := now.Add(-age); causedAt.Before(p.causedAt) {
+				p.causedAt = causedAt
 			}
 			p.last = now
 			m.found[f] = p

@@ -108,6 +108,12 @@ func TestProblemSaysWhenItsCauseBegan(t *testing.T) {
 			}
 			return (time.Hour + elapsed).Seconds()
 		}},
+		"it takes an older queue after a younger one": {metric: "barrage_webhook_behind_seconds", label: "webhook", want: -time.Hour, valueAt: func(elapsed time.Duration) float64 {
+			if elapsed < 10*time.Minute {
+				return (20*time.Minute + elapsed).Seconds()
+			}
+			return (time.Hour + elapsed).Seconds()
+		}},
 		"a rare event happens again": {metric: "barrage_replica_log_overruns_total", label: "shard", want: 11 * time.Minute, valueAt: func(elapsed time.Duration) float64 {
 			return (elapsed + 9*time.Minute).Truncate(10 * time.Minute).Minutes()
 		}},
