@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 )
 
@@ -73,6 +74,7 @@ func (ts *troubles) add(now time.Time, elapsed time.Duration, reading Reading) {
 		if known := ts.byKey[key]; known != nil {
 			next.persistence = known.persistence
 			next.since = known.since
+			next.causedAtMs = earliestMs(known.causedAtMs, next.causedAtMs) // the process that knew the date may have gone
 		}
 		ts.byKey[key] = next
 	}
@@ -106,16 +108,23 @@ func findListed(reading Reading) map[string]*trouble {
 		if known := found[key]; known == nil || known.isSilence {
 			found[key] = &trouble{
 				text: fmt.Sprintf("status lists %s: %s", item.Kind, item), patience: problemPatience,
-				isListed: true, isListedLate: watch.IsReportedLate(item.Kind), isEverywhere: item.Region == "", isSilence: item.Unreachable(),
+				isListed: true, isListedLate: isListedLate(item.Kind), isEverywhere: item.Region == "", isSilence: item.Unreachable(),
 			}
 		}
 
-		if item.SinceMs != 0 {
-			causedAtMs[key] = min(cmp.Or(causedAtMs[key], item.SinceMs), item.SinceMs)
-		}
+		causedAtMs[key] = earliestMs(causedAtMs[key], item.SinceMs)
 		found[key].causedAtMs = causedAtMs[key]
 	}
 	return found
+}
+
+// earliestMs returns the earlier of two times, of which 0 is unknown.
+func earliestMs(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// isListedLate reports whether status may list a problem only long after its cause began. A process that has reached
+// the staff's identity provider once does not report its outage, so that shows only at the next restart.
+func isListedLate(kind problem.Kind) bool {
+	return watch.IsReportedLate(kind) || kind == problem.StaffCannotSignIn
 }
 
 // findRestarts returns the parts whose containers keep restarting.

@@ -96,6 +96,17 @@ func TestProblemsAreCompared(t *testing.T) {
 			change: func(w *world) { w.eu.Problems = listed(problem.PredictorCannotScale, "eu") },
 			within: 100 * time.Second, want: "failed: status lists predictor-cannot-scale", unproven: true,
 		},
+		"one whose older date is lost with the process that knew it": {
+			change: func(w *world) {
+				w.eu.Problems = listedSince(problem.DiskNearlyFull, "eu", w.now.Add(-10*time.Minute))
+				w.at(10*time.Second, func() { w.eu.Problems = listedSince(problem.DiskNearlyFull, "eu", w.now) })
+			},
+			notUntil: 5 * time.Minute, within: 6 * time.Minute, want: "as before the wave, status lists disk-nearly-full",
+		},
+		"an outage of the identity provider, which only new pods notice": {
+			change: func(w *world) { w.eu.Problems = listed(problem.StaffCannotSignIn, "eu") },
+			within: 100 * time.Second, want: "failed: status lists staff-cannot-sign-in", unproven: true,
+		},
 		"one that is listed at once, and began while the wave was applied": {
 			change: func(w *world) {
 				w.eu.Problems = listedSince(problem.HookNotAnswering, "eu", w.now.Add(-20*time.Second))
