@@ -62,12 +62,21 @@ func replay(list []decision) (desired int) {
 	const minEdges, maxEdges, perEdge = 2, 10, 15 // of the lab's fleet
 	model := hpa.New(hpa.Predictive(minEdges, maxEdges))
 	for _, d := range list {
-		metric := func(perReplica float64) hpa.Metric { // the loads are whole numbers, and the status rounds up
-			return hpa.Metric{Value: math.Floor(perReplica*float64(d.pods) + 1e-6), Target: perEdge}
-		}
-		desired = model.Step(d.at, d.replicas, metric(d.load), metric(d.predicted))
+		load := hpa.Metric{Value: totalOf(d.load, d.pods), Target: perEdge}
+		predicted := hpa.Metric{Value: totalOf(d.predicted, d.pods), Target: perEdge}
+		desired = model.Step(d.at, d.replicas, load, predicted)
 	}
 	return desired
+}
+
+// totalOf returns the metric that a status has divided by the pods, and rounded up to thousandths. Of the values that
+// fit, it prefers a whole number: a measured load always is one, but a forecast need not be.
+func totalOf(perPod float64, pods int) float64 {
+	highestMilli := int(math.Round(perPod*1000)) * pods
+	if highestMilli%1000 < pods {
+		return float64(highestMilli / 1000)
+	}
+	return float64(highestMilli) / 1000
 }
 
 func TestModelMatchesRealController(t *testing.T) {
