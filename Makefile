@@ -19,10 +19,10 @@ LAB   := fleet/test/lab
 TOOLS := bin/tools
 
 # These are pinned here, so that their dependencies never enter our go.sum.
-LINT       := $(TOOLS)/golangci-lint@v2.12.2
+LINT       := $(TOOLS)/golangci-lint@v2.16.0
 ACTIONLINT := $(TOOLS)/actionlint@v1.7.12
 GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
-VULNCHECK  := $(TOOLS)/govulncheck@v1.10.0
+VULNCHECK  := $(TOOLS)/govulncheck@v1.11.0
 export GOTESTSUM
 
 # Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS, Dart, Gitea, Consul and Compose into TOOLS.
