@@ -20,7 +20,7 @@ type line struct {
 	Endpoints []string `json:"endpoints"`
 	Timeout   int      `json:"timeout"`
 	Pings     string   `json:"pings"`
-	Needs     string   `json:"needs"` // a feature that the test needs
+	Needs     []string `json:"needs"` // the optional features that the test needs
 
 	Part      string         `json:"part"`
 	Play      string         `json:"play"`
@@ -34,12 +34,21 @@ type line struct {
 
 	Traceparent string `json:"traceparent"`
 	Key         string `json:"key"`
+	ReplyTo     uint64 `json:"reply_to"`
+	Repeat      int    `json:"repeat"`
+	Kind        string `json:"kind"`
+	Seq         uint64 `json:"seq"`
+	Reason      string `json:"reason"`
+
+	Shows []uint64 `json:"shows"`
+	Epoch string   `json:"epoch"`
 
 	Dial    any            `json:"dial"`
 	Refused bool           `json:"refused"`
 	Client  map[string]any `json:"client"`
 	Reply   map[string]any `json:"reply"`
 	Server  map[string]any `json:"server"`
+	And     map[string]any `json:"and"`
 	Cut     bool           `json:"cut"`
 	Down    *bool          `json:"down"`
 	Closes  bool           `json:"closes"`
@@ -104,6 +113,9 @@ func unfold(t *testing.T, lines []line, parts map[string][]line) []line {
 	return out
 }
 
+// lackedFeatures are the optional features of docs/reference/client-authors.md that this SDK does not have.
+var lackedFeatures = []string{"starting_again", "reviving", "ignoring"}
+
 // TestBehaviour runs the tests that the SDKs of all languages share.
 func TestBehaviour(t *testing.T) {
 	folder := filepath.Join("..", "testdata", "behaviour")
@@ -132,10 +144,13 @@ func TestBehaviour(t *testing.T) {
 			tests[len(tests)-1] = append(tests[len(tests)-1], l)
 		}
 		for _, test := range tests {
-			if slices.Contains([]string{"starting_again", "reviving"}, test[0].Needs) {
-				continue // section 9.2 says where this SDK differs
-			}
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".jsonl")+"/"+test[0].Test, func(t *testing.T) {
+				for _, feature := range test[0].Needs {
+					if slices.Contains(lackedFeatures, feature) {
+						t.Logf("left out: it needs %s", feature)
+						return
+					}
+				}
 				synctest.Test(t, func(t *testing.T) { play(t, test[0], unfold(t, test[1:], parts)) })
 			})
 		}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -29,11 +31,15 @@ type application struct {
 	mu     sync.Mutex // guards the fields below
 	rooms  map[string]*client.Room
 	giveUp map[string]context.CancelFunc // ends a room's Join
+	screen map[string][]client.Message   // what it shows of each room
 }
 
 func begin(t *testing.T, p *player, head line) *application {
 	t.Helper()
-	a := &application{p: p, rejoin: head.Needs != "staying_out", rooms: map[string]*client.Room{}, giveUp: map[string]context.CancelFunc{}}
+	a := &application{
+		p: p, rejoin: !slices.Contains(head.Needs, "staying_out"),
+		rooms: map[string]*client.Room{}, giveUp: map[string]context.CancelFunc{}, screen: map[string][]client.Message{},
+	}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	tokens := 0
 	cfg := client.Config{
@@ -74,12 +80,15 @@ func (a *application) do(l line) {
 		})
 		return
 	}
+
+	a.mu.Lock()
+	r := a.rooms[l.Room]
+	a.mu.Unlock()
+
 	switch l.App {
 	case "publish":
-		m, done := client.Message{Key: l.Key, Text: l.Text, Traceparent: l.Traceparent}, func(ack client.Ack, err error) { a.verdict(l.As, ack, err) }
-		a.mu.Lock()
-		r := a.rooms[l.Room]
-		a.mu.Unlock()
+		m := client.Message{Key: l.Key, Text: strings.Repeat(l.Text, max(l.Repeat, 1)), ReplyTo: l.ReplyTo, Traceparent: l.Traceparent}
+		done := func(ack client.Ack, err error) { a.verdict(l.As, ack, err) }
 		var err error
 		if r != nil {
 			err = r.PublishAsync(m, done)
@@ -91,13 +100,16 @@ func (a *application) do(l line) {
 		}
 	case "leave":
 		a.mu.Lock()
-		r := a.rooms[l.Room]
 		delete(a.rooms, l.Room)
 		a.giveUp[l.Room]()
 		a.mu.Unlock()
 		if r != nil {
 			a.wg.Go(func() { _ = r.Leave(a.ctx) })
 		}
+	case "react":
+		a.wg.Go(func() { _ = r.React(a.ctx, l.Kind, 1) })
+	case "report":
+		a.wg.Go(func() { _ = r.Report(a.ctx, l.Seq, l.Reason) })
 	case "reconnect":
 		a.c.Reconnect()
 	case "background":
@@ -114,6 +126,32 @@ func (a *application) see(what string, has map[string]any) {
 	a.p.happened()
 }
 
+func (a *application) shown(room string) []client.Message {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.screen[room])
+}
+
+// show updates the screen as the documentation of client.Message says. This SDK keeps no list.
+func (a *application) show(room string, m client.Message) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case m.Retracts != 0:
+		a.screen[room] = slices.DeleteFunc(a.screen[room], func(earlier client.Message) bool {
+			return earlier.Seq == m.Retracts || m.Purge == protocol.PurgeAll || m.Purge == earlier.Sender
+		})
+	case m.Gone == "":
+		a.screen[room] = append(a.screen[room], m)
+	}
+}
+
+func (a *application) discard(room string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.screen, room)
+}
+
 func (a *application) join(ctx context.Context, l line) {
 	lost := func(err error, s client.Sanction) {
 		a.see("lost", map[string]any{"room": l.Room, "code": codeOf(err), "sanction": sanctionOf(s)})
@@ -123,21 +161,23 @@ func (a *application) join(ctx context.Context, l line) {
 	r, err := a.c.Join(ctx, l.Room, client.JoinOptions{Recent: int(recent), Samples: !chosen, DeliverRate: uint32(rate), Rejoin: a.rejoin}, client.Events{
 		OnMessages: func(ms []client.Message) {
 			for _, m := range ms {
-				switch {
-				case m.Retracts != 0:
-					a.see("retract", map[string]any{"seq": float64(m.Retracts)})
-				case m.Gone == "":
+				a.show(l.Room, m)
+				if m.Retracts == 0 && m.Gone == "" {
 					a.see("message", map[string]any{"seq": float64(m.Seq), "text": m.Text, "sender": m.Sender, "epoch": m.Epoch, "live": m.Live})
 				}
 			}
 		},
 		OnGap: func(g client.Gap) {
+			if g.Reason == "epoch" || g.Reason == "trimmed" {
+				a.discard(l.Room)
+			}
 			a.see("gap", map[string]any{"first": float64(g.First), "last": float64(g.Last), "reason": g.Reason, "epoch": g.Epoch})
 		},
 		OnPresence: func(m client.Presence) { a.see("presence", map[string]any{"members": float64(m.Members)}) },
 		OnSanction: func(s client.Sanction) { a.see("sanction", sanctionOf(s)) },
 		OnState: func(s client.RoomState) {
 			if s.Reset {
+				a.discard(l.Room)
 				a.see("reset", map[string]any{"room": l.Room})
 			}
 			if s.Err != nil {

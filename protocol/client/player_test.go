@@ -85,9 +85,9 @@ func (p *player) line(l line) {
 		if l.To != "" {
 			f = p.named[l.To]
 		}
-		p.send(f.on, f.id, l.Reply)
+		p.send(f.on, f.id, l.Reply, l.And)
 	case l.Server != nil:
-		p.send(p.on(l), 0, l.Server)
+		p.send(p.on(l), 0, l.Server, l.And)
 	case l.Cut:
 		p.on(l).end()
 	case l.Down != nil:
@@ -102,6 +102,8 @@ func (p *player) line(l line) {
 		})
 	case l.Sees != "":
 		p.sees(l, low, high)
+	case l.Shows != nil:
+		p.shows(l)
 	case l.Wait > 0:
 		time.Sleep(time.Until(p.base.Add(time.Duration(l.Wait) * time.Millisecond)))
 		p.quiet()
@@ -172,7 +174,7 @@ func (p *player) leftLocked() string {
 	}
 	over := slices.ContainsFunc(p.seen, func(s *seenThing) bool { return s.what == "closed" }) || p.app.over
 	for _, s := range p.seen {
-		if s.what != "presence" && s.what != "rules" && (s.what != "lost" || !over) {
+		if !slices.Contains(passing, s.what) && (s.what != "lost" || !over) {
 			left = append(left, fmt.Sprintf("the application saw %s %v", s.what, s.has))
 		}
 	}
@@ -251,7 +253,24 @@ func (p *player) client(l line, low, high int) {
 }
 
 // inOrder are the events that an application sees in the order of the room.
-var inOrder = []string{"message", "gap", "retract"}
+var inOrder = []string{"message", "gap"}
+
+// passing are the events that no line needs to name.
+var passing = []string{"presence", "rules", "sanction"}
+
+func (p *player) shows(l line) {
+	p.t.Helper()
+	var seqs []uint64
+	for _, m := range p.app.shown(l.Room) {
+		if l.Epoch != "" && m.Epoch != l.Epoch {
+			p.t.Fatalf("%s: the application shows %d of the epoch %q, want only %q", p.at, m.Seq, m.Epoch, l.Epoch)
+		}
+		seqs = append(seqs, m.Seq)
+	}
+	if !slices.Equal(seqs, l.Shows) {
+		p.t.Fatalf("%s: the application shows %v, want %v", p.at, seqs, l.Shows)
+	}
+}
 
 func (p *player) sees(l line, low, high int) {
 	p.t.Helper()
@@ -275,7 +294,7 @@ func (p *player) sees(l line, low, high int) {
 			if s.what != l.Sees {
 				wrong = s.what + " was first"
 			}
-			if wrong != "" && s.what != "rules" && s.what != "presence" {
+			if wrong != "" && !slices.Contains(passing, s.what) {
 				p.faults = []string{wrong}
 				return s.at, false
 			}
@@ -348,10 +367,15 @@ func (p *player) on(l line) *dialled {
 	return there[len(there)-1]
 }
 
-func (p *player) send(on *dialled, id float64, body map[string]any) {
+// send sends a frame, and the push behind it if there is one. A client.Conn delivers single frames, so the tests of package
+// transport check how a WebSocket message is split.
+func (p *player) send(on *dialled, id float64, body, push map[string]any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sendLocked(on, id, body)
+	if push != nil {
+		p.sendLocked(on, 0, push)
+	}
 }
 
 // sendLocked sends a frame from the server and fills in its times.

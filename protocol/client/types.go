@@ -117,7 +117,8 @@ type Position struct {
 }
 
 // Gap is a range of messages that the application will not receive. One of them may have
-// retracted a message that is still shown: use History to read the current state. The
+// retracted a message that is still shown: use History to read the current state. After the
+// reasons "trimmed" and "epoch" that is not possible, so stop showing the earlier messages. The
 // reason "merged" comes from a sample, and samples never leave out a retraction.
 type Gap struct {
 	First, Last uint64 // inclusive, in Epoch; Last < First when no seq is known

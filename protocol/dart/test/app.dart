@@ -17,6 +17,9 @@ class App {
   final void Function(String, Json) _see;
   final rooms = <String, Room>{};
   final events = <RoomEvent>[];
+
+  /// The messages that the app shows in each room.
+  final screens = <String, List<Message>>{};
   var _user = '';
 
   void act(Json line) {
@@ -27,6 +30,8 @@ class App {
         _publish(line);
       case 'leave':
         rooms[line['room']]!.leave();
+      case 'react':
+        rooms[line['room']]!.react(line.string('kind')).ignore();
       case 'background':
         client.foreground = !line.flag('on');
       case 'reconnect':
@@ -38,6 +43,7 @@ class App {
 
   void _join(Json line) {
     final name = line.string('room');
+    screens[name] = [];
     rooms[name] = client.room(name,
         recent: line.integer('recent'),
         deliverRate: line['deliver_rate'] as int?)
@@ -45,10 +51,15 @@ class App {
   }
 
   Future<void> _publish(Json line) async {
+    final room = rooms[line['room']]!;
+    final text = line.string('text') * line.integer('repeat', 1);
     try {
-      final ack = await rooms[line['room']]!.publish(line.string('text'),
-          key: line['key'] as String?,
-          traceparent: line['traceparent'] as String?);
+      final ack = await switch (line['reply_to']) {
+        final int seq => room.reply(seq, text),
+        _ => room.publish(text,
+            key: line['key'] as String?,
+            traceparent: line['traceparent'] as String?),
+      };
       _see('accepted', {
         'publish': line['as'],
         'seq': ack.seq,
@@ -71,6 +82,7 @@ class App {
     events.add(event);
     switch (event) {
       case MessageEvent(message: final m):
+        screens[room]!.add(m);
         _see('message', {
           'seq': m.seq,
           'text': m.text,
@@ -87,7 +99,7 @@ class App {
               event.reason == GapReason.sampled ? 'merged' : event.reason.name
         });
       case RetractionEvent():
-        _see('retract', {'seq': event.entry.retracts});
+        screens[room]!.removeWhere(event.removes);
       case SanctionEvent():
         _see('sanction', _sanction(event.sanction));
       case PresenceEvent():
@@ -109,9 +121,10 @@ class App {
           'can': {for (final right in state.can) right: true},
           'sanction': _sanction(state.mute)
         });
-      case ResetEvent(userChanged: true):
-        _see('reset', {'room': room});
-      case ResetEvent() || ReactionsEvent() || DeniedEvent():
+      case ResetEvent():
+        screens[room]!.clear();
+        if (event.userChanged) _see('reset', {'room': room});
+      case ReactionsEvent() || DeniedEvent():
         break;
     }
   }

@@ -1,3 +1,5 @@
+import 'dart:convert';
+
 import 'package:barrage/barrage.dart';
 import 'package:barrage/src/json.dart';
 
@@ -10,7 +12,7 @@ import 'virtual_time.dart';
 typedef Step = ({String kind, Json value, FakeSocket? socket, int at});
 
 const _startTime = 1790000000000;
-const _optional = {'sees presence', 'sees rules'};
+const _optional = {'sees presence', 'sees rules', 'sees sanction'};
 
 /// Plays the lines that testdata/behaviour/README.md describes.
 class Player {
@@ -62,9 +64,9 @@ class Player {
             otherwise:
                 meanwhile == null ? null : (step) => reply(step, meanwhile));
       case {'reply': final Json frame}:
-        reply(_commands[line['to']]!, frame);
+        reply(_commands[line['to']]!, frame, line);
       case {'server': final Json frame}:
-        socket().push(_withTimes(frame));
+        _push(socket(), frame, line);
         if (frame.containsKey('close')) socket().cut();
       case {'cut': _}:
         socket().cut();
@@ -75,6 +77,8 @@ class Player {
       case {'sees': final String what}:
         _take(line, _seen(what), {...line}..remove('within'),
             otherwise: _optional.contains(_seen(what)) ? (_) {} : null);
+      case {'shows': final List<Object?> seqs}:
+        _expectScreen(line, seqs);
       case {'wait': final int duration}:
         time.pass(duration);
         final extra = steps
@@ -86,17 +90,35 @@ class Player {
     time.settle();
   }
 
-  void reply(Step command, Json frame) {
+  void reply(Step command, Json frame, [Json line = const {}]) {
     if (frame.containsKey('connected')) _welcomed.add(command.socket!);
-    command.socket!.push(_withTimes({'id': command.value['id'], ...frame}));
+    _push(command.socket!, {'id': command.value['id'], ...frame}, line);
+  }
+
+  void _push(FakeSocket socket, Json frame, Json line) {
+    final frames = [frame, if (line.object('and') case final push?) push];
+    socket.incoming.add(frames
+        .map(_withTimes)
+        .map(jsonEncode)
+        .join(line.string('separator', '\n')));
+  }
+
+  void _expectScreen(Json line, List<Object?> seqs) {
+    final shown = app.screens[line['room']]!;
+    final got = shown.map((message) => message.seq).toList();
+    if ('$got' != '$seqs') fail('the app shows $got');
+
+    final epoch = line['epoch'];
+    if (epoch != null && shown.any((message) => message.epoch != epoch)) {
+      fail('the app shows a message of another epoch');
+    }
   }
 
   /// An edge does not look at a join until it has accepted the connection.
   bool _isEarly(Step step) =>
       step.kind == 'join' && !_welcomed.contains(step.socket);
 
-  String _seen(String what) =>
-      const {'gap', 'retract'}.contains(what) ? 'sees message' : 'sees $what';
+  String _seen(String what) => what == 'gap' ? 'sees message' : 'sees $what';
 
   void _record(String kind, Json value, [FakeSocket? socket]) =>
       steps.add((kind: kind, value: value, socket: socket, at: time.now));
@@ -165,7 +187,7 @@ class Player {
         Json() => got is Json &&
             want.entries.every((e) => _matches(got[e.key], e.value)),
         [final int low, final int high] =>
-          got is int && low <= got && got <= high,
+          got is int? && low <= (got ?? 0) && (got ?? 0) <= high,
         List<Object?>() => want.contains(got),
         String() when want.startsWith(r'$') => got is String &&
             _names.putIfAbsent(want, () => got) == got &&

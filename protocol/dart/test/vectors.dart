@@ -7,13 +7,9 @@ import 'expect.dart';
 import 'player.dart';
 import 'virtual_time.dart';
 
-const _leftOut = {
-  'on an edge without rights they follow from roles and sanctions':
-      'this SDK only shows the rights that the edge sends',
-};
-
-/// This SDK returns to lost rooms, and starts again for another user.
-const _lacks = {'staying_out', 'keeping_position'};
+/// The optional features of docs/reference/client-authors.md that this SDK
+/// does not have.
+const _lacks = {'staying_out', 'keeping_position', 'old_rights', 'reports'};
 
 final _folder = protocolFolder.resolve('testdata/behaviour/');
 final _parts = _read(File.fromUri(_folder.resolve('parts.jsonl')), 'part');
@@ -25,7 +21,7 @@ Tests vectorTests() {
       if (file.path.endsWith('.jsonl'))
         for (final MapEntry(key: name, value: lines)
             in _read(file, 'test').entries)
-          if (!_lacks.contains(lines.first['needs']))
+          if (!lines.first.list<String>('needs').any(_lacks.contains))
             name: scenario(
                 (p) => p.playAll([
                       ...lines.skip(1),
@@ -33,10 +29,6 @@ Tests vectorTests() {
                     ]),
                 head: lines.first),
   };
-  _leftOut.forEach((name, reason) {
-    if (tests.remove(name) == null) fail('there is no vector "$name"');
-    print('left out: $name ($reason)');
-  });
   print('${tests.length} shared vectors');
   return tests;
 }

@@ -1,11 +1,9 @@
 // Plays the lines of protocol/testdata/behaviour, whose README says what they mean.
-import { createClient } from "@barrage-im/client";
 import { Clock } from "./behaviour-clock.mjs";
+import { SdkApp } from "./behaviour-apps/sdk.ts";
 
-const inOrder = ["message", "gap", "retract"];
-const passing = ["presence", "rules"];
-
-const sanctionOf = ({ action, until, reason, byRights } = {}) => ({ action, until_ms: until, reason, by_rights: byRights });
+const inOrder = ["message", "gap"];
+const passing = ["presence", "rules", "sanction"];
 
 export class Player {
   clock = new Clock();
@@ -20,49 +18,48 @@ export class Player {
   over = false; // the client has given up
   values = new Map(); // of $names
   named = new Map(); // frames, by the `as` of their lines
-  rooms = new Map();
 
-  constructor({ endpoints = ["ws://a/v1/ws"], timeout, pings }) {
+  /** `App` is the application with its client. It acts on `app` lines, and reports in the terms of `sees` lines. */
+  constructor({ endpoints = ["ws://a/v1/ws"], timeout = 30000, pings }, App = SdkApp) {
     const player = this;
-    this.timeout = timeout;
     this.pings = pings;
     let tokens = 0;
-    this.client = createClient({
+    this.app = new App({
       endpoints,
-      storage: false,
+      timeout,
       token: () => `t${++tokens}`,
+      see: (what, has) => this.seen.push({ what, has, at: this.clock.now }),
       WebSocket: class extends Socket {
         constructor(url) {
           super(player, url);
         }
       },
     });
-    this.client.on("state", ({ phase, error }) => phase === "closed" && !this.done && this.see("closed", { code: error?.code }));
   }
 
   async end() {
-    this.done = true;
-    this.client.close();
+    this.app.close();
     await this.clock.settle();
     this.clock.restore();
   }
 
   async play(line) {
     this.at = line.at;
-    const { app, dial, client, reply, server, cut, down, closes, sees, wait } = line;
+    const { app, dial, client, reply, server, cut, down, closes, sees, shows, wait } = line;
     const [low, high] = line.within ?? [0, 100];
     await this.clock.settle();
-    if (app) this.app(line);
+    if (app) this.app.act({ ...line, text: line.text?.repeat(line.repeat ?? 1) });
     else if (dial) await this.until(low, high, `the client dials ${dial}`, () => this.dialled(line));
     else if (client) await this.until(low, high, `the client sends ${text(client)}`, () => this.sent(line));
-    else if (reply) this.answer(line.to ? this.named.get(line.to) : this.last, reply);
-    else if (server) this.on(line).say(server);
+    else if (reply) this.answer(line.to ? this.named.get(line.to) : this.last, reply, line);
+    else if (server) this.on(line).say(server, line);
     else if (cut) this.on(line).finish(1006);
     else if (down !== undefined) this.down = down;
     else if (closes) {
       const socket = this.on(line);
       await this.until(low, high, "the client closes the connection", () => take(this.closed, (c) => c.socket === socket)?.at);
     } else if (sees) await this.until(low, high, `the application sees ${text(line)}`, () => this.told(line));
+    else if (shows) this.checkScreen(line);
     else if (wait) {
       while (await this.clock.step(this.base + wait));
       this.quiet();
@@ -86,6 +83,15 @@ export class Player {
       if (!more) throw Error(`${this.at}: not within ${low} to ${high} ms: ${what}${this.left()}`);
       more = await this.clock.step(this.base + high);
     }
+  }
+
+  checkScreen({ shows, room, epoch }) {
+    const shown = this.app.shown(room);
+    const seqs = shown.map(({ seq }) => seq);
+    if (text(seqs) !== text(shows)) throw Error(`${this.at}: the application shows ${text(seqs)}, not ${text(shows)}`);
+
+    const stale = epoch && shown.find((message) => message.epoch !== epoch);
+    if (stale) throw Error(`${this.at}: the application shows ${stale.seq} of the epoch ${stale.epoch}, not ${epoch}`);
   }
 
   /** Throws if something has happened that no line names. */
@@ -115,10 +121,10 @@ export class Player {
     return typeof on === "number" ? this.sockets[on - 1] : this.sockets.at(-1);
   }
 
-  answer({ socket, id }, body) {
+  answer({ socket, id }, body, line) {
     socket.open.delete(id);
     socket.welcomed ||= !!body.connected;
-    socket.say({ id, ...body });
+    socket.say({ id, ...body }, line);
   }
 
   dialled({ dial, refused, meanwhile }) {
@@ -211,42 +217,6 @@ export class Player {
     }
     return has === want || (has === undefined && !want && path !== "join.since") ? "" : wrong;
   }
-
-  see(what, has) {
-    this.seen.push({ what, has, at: this.clock.now });
-  }
-
-  app({ app, room: name, text, key, traceparent, as, on, recent, deliver_rate }) {
-    const room = this.rooms.get(name);
-    if (app === "join") this.join(name, { recent, deliverRate: deliver_rate });
-    else if (app === "leave") room.leave();
-    else if (app === "reconnect") this.client.reconnect();
-    else if (app === "background") this.client.background(on);
-    else if (app === "publish") {
-      room.publish({ text, traceparent }, { key, timeout: this.timeout }).then(
-        (ack) => this.see("accepted", { publish: as, ...ack }),
-        ({ code, outcome, seq }) => this.done || this.see("refused", { publish: as, code, outcome, seq }),
-      );
-    } else throw Error(`${this.at}: an application does not know how to ${app}`);
-  }
-
-  join(name, options) {
-    const room = this.client.room(name, options);
-    this.rooms.set(name, room);
-    room.on("message", (m) => this.see("message", m));
-    room.on("gap", (gap) => this.see("gap", gap));
-    room.on("retract", (seq) => this.see("retract", { seq }));
-    room.on("reset", ({ reason }) => reason === "user" && this.see("reset", { room: name }));
-    room.on("presence", (presence) => this.see("presence", presence));
-    room.on("sanction", (sanction) => this.see("sanction", sanctionOf(sanction)));
-    let wasLost = false;
-    room.on("state", ({ phase, error, slowMode, messageBytes, user, role, can, sanction: inForce }) => {
-      const sanction = sanctionOf(inForce);
-      if (phase !== "lost") this.see("rules", { slow_mode_ms: slowMode, message_bytes: messageBytes, user, role, can, sanction });
-      else if (!wasLost && !this.done) this.see("lost", { room: name, code: error?.code, sanction });
-      wasLost = phase === "lost";
-    });
-  }
 }
 
 /** The WebSocket class of a client whose server is a player. */
@@ -269,14 +239,15 @@ class Socket {
     this.onopen?.({});
   }
 
-  say(frame) {
+  say(frame, { and, separator = "\n" } = {}) {
     if (this.readyState !== 1) return;
-    const filled = JSON.stringify(frame, (name, value) => {
+    const withTimes = (name, value) => {
       const after = name.endsWith("_ms") && typeof value === "string" && /^\+(\d+)$/.exec(value);
       return after ? this.player.clock.now + +after[1] : value;
-    });
+    };
+    const data = (and ? [frame, and] : [frame]).map((each) => JSON.stringify(each, withTimes)).join(separator);
     this.leaving = !!frame.close; // whoever closes then answers
-    this.onmessage?.({ data: filled });
+    this.onmessage?.({ data });
     if (frame.close) this.finish(frame.close.code, frame.close.name);
   }
 

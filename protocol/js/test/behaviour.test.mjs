@@ -35,22 +35,27 @@ const unfold = (lines) =>
     });
   });
 
-for (const file of readdirSync(folder).filter((name) => name.endsWith(".jsonl") && name !== "parts.jsonl")) {
-  describe(file, () => {
-    for (const [head, ...lines] of split(read(file), "test")) {
-      if (head.needs === "trials") continue; // the protocol leaves it to a client whether it opens a second connection
-      if (head.needs === "staying_out") continue; // this SDK always returns to lost rooms
-      if (head.needs === "keeping_position") continue; // this SDK starts again for another user
-      test(head.test, async () => {
-        const player = new Player(head);
-        try {
-          for (const line of unfold(lines)) await player.play(line);
-          await player.clock.settle();
-          player.quiet();
-        } finally {
-          await player.end();
-        }
-      });
-    }
-  });
+const vectors = readdirSync(folder)
+  .filter((file) => file.endsWith(".jsonl") && file !== "parts.jsonl")
+  .flatMap((file) => split(read(file), "test"))
+  .map(([head, ...lines]) => ({ ...head, needs: head.needs ?? [], lines: unfold(lines) }));
+
+async function play(vector, App) {
+  const player = new Player(vector, App);
+  try {
+    for (const line of vector.lines) await player.play(line);
+    await player.clock.settle();
+    player.quiet();
+  } finally {
+    await player.end();
+  }
 }
+
+/** The optional features of docs/reference/client-authors.md that this SDK does not have. */
+const lacks = ["trials", "staying_out", "keeping_position", "reports"];
+
+describe("the SDK", () => {
+  for (const vector of vectors) {
+    if (!vector.needs.some((feature) => lacks.includes(feature))) test(vector.test, () => play(vector));
+  }
+});

@@ -24,7 +24,7 @@ test("a visitor with a new id keeps the list, without what the previous id tried
       },
     },
   ];
-  const texts = () => player.rooms.get("lobby").messages.map(({ text }) => text);
+  const texts = () => player.app.rooms.get("lobby").messages.map(({ text }) => text);
 
   await play({ app: "join", room: "lobby" }, ...enter("ada", 1));
   await play(
