@@ -23,7 +23,7 @@ export interface Action {
   user: string;
   on: boolean;
   recent?: number;
-  deliver_rate?: RoomOptions["deliverRate"];
+  deliver_rate?: RoomOptions<undefined>["deliverRate"];
   key?: string;
   reply_to?: number;
   traceparent?: string;
