@@ -128,6 +128,17 @@ export function checkString(name: string, value: unknown): void {
   if (typeof value !== "string") throw badArgument(`"${name}" must be a string, but is ${describe(value)}`);
 }
 
+/** Returns the ids as an array. A string is iterable too, but its letters are no ids. */
+export function checkedUsers(users: Iterable<string>): string[] {
+  if (typeof users === "string" || !users?.[Symbol.iterator]) {
+    throw badArgument(`Expected an array of user ids, but got ${describe(users)}`);
+  }
+
+  const ids = [...users];
+  for (const id of ids) checkString("user", id);
+  return ids;
+}
+
 /** Only warns, since the event may be one of a later version. */
 export function checkEvent(event: string, known: readonly string[]): void {
   if (!known.includes(event)) warn(badArgument(`There is no event "${event}"; use ${known.join(", ")}`));

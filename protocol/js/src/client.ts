@@ -4,12 +4,22 @@ import { clientToken, type HasToken } from "./client-token.js";
 import { Connection } from "./connection.js";
 import { BarrageError, warn } from "./errors.js";
 import { events } from "./events.js";
+import { IgnoreList } from "./ignored.js";
 import { type PageClient, watchPage } from "./page.js";
 import { openRoom } from "./room/handle.js";
 import { restore, save } from "./storage.js";
 import type { Client, ClientEvents, ClientOptions } from "./types.js";
 
-const optionNames: (keyof ClientOptions)[] = ["endpoints", "discover", "token", "WebSocket", "app", "storage", "debug"];
+const optionNames: (keyof ClientOptions)[] = [
+  "endpoints",
+  "discover",
+  "token",
+  "WebSocket",
+  "app",
+  "storage",
+  "ignored",
+  "debug",
+];
 
 /**
  * Creates a client. It connects when the first room is opened and disconnects after the last one is left. Never throws: invalid
@@ -22,6 +32,16 @@ export const createClient = (options: ClientOptions = {}): Client => {
   const { on, emit } = events<ClientEvents>();
   const connection = new Connection(options, (state) => emit("state", state));
   restore(options, connection);
+
+  const ignored = new IgnoreList(() => {
+    for (const room of connection.rooms.values()) room.ignoredChanged();
+    emit("ignored", ignored.users);
+  });
+  try {
+    ignored.set(options.ignored ?? []);
+  } catch (error) {
+    warn(error as BarrageError);
+  }
 
   const page: PageClient = {
     wake: () => connection.wake(),
@@ -43,10 +63,16 @@ export const createClient = (options: ClientOptions = {}): Client => {
       return connection.state;
     },
     on(event, call) {
-      checkEvent(event, ["state"]);
+      checkEvent(event, ["state", "ignored"]);
       return on(event, call);
     },
-    room: (name, roomOptions) => openRoom(connection, name, roomOptions ?? {}),
+    room: (name, roomOptions) => openRoom(connection, ignored, name, roomOptions ?? {}),
+    get ignored() {
+      return ignored.users;
+    },
+    ignore: (user) => ignored.add(user),
+    unignore: (user) => ignored.remove(user),
+    setIgnored: (users) => ignored.set(users),
     wake: page.wake,
     background: page.background,
     networkChanged: () => connection.changeNetwork(),

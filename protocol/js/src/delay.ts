@@ -1,6 +1,6 @@
 // The hook through which `follow` delays a room's messages. Symbol.for lets two copies of the package work together.
 import type { History } from "./frames.js";
-import type { Arrival, Message, Page } from "./types.js";
+import type { Arrival, HistoryOptions, Message, Page } from "./types.js";
 
 export const delay: unique symbol = Symbol.for("barrage.delay") as never;
 
@@ -58,6 +58,8 @@ export interface Screen<T> {
   withdraw(time: number): Delivery<T>[];
   /** Empties the list after a seek. It continues with the seq `next`. */
   seekTo(epoch: string, next: number): void;
+  /** Like `room.history()`, but with the messages of ignored users, who may no longer be ignored when those are due. */
+  history(options: HistoryOptions): Promise<Page<T>>;
   /** Loads older messages if the list has little to read. */
   fill(): void;
   /** Empties the list and loads the newest messages. */

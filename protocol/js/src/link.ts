@@ -34,6 +34,8 @@ export interface OpenRoom {
   tokenRenewed(): void;
   /** The application has called `reconnect()`, so the user or the rights may change. */
   restarted(): void;
+  /** The application has changed the list of ignored users. */
+  ignoredChanged(): void;
   /** The client has stopped. */
   ended(error: BarrageError): void;
   receive(push: Frame): void;

@@ -113,6 +113,17 @@ export function useReview<T>(room: Room<T> | undefined): ReviewQueue {
   return last && last.room === room ? last.queue : emptyQueue;
 }
 
+const nobody: readonly string[] = [];
+
+/** Returns the ids of the ignored users, and re-renders when they change. Empty during server-side rendering. */
+export function useIgnored(client: Client): readonly string[] {
+  return useSyncExternalStore(
+    useCallback((changed) => client.on("ignored", changed), [client]),
+    () => client.ignored,
+    () => nobody,
+  );
+}
+
 const idle: ConnectionState = { phase: "idle" };
 
 /** Returns the connection state, and re-renders when it changes. */

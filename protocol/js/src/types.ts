@@ -25,6 +25,8 @@ export interface ClientOptions {
   app?: string;
   /** Where pending publishes are saved so that they survive a page reload. Default `sessionStorage`; `false` disables this. */
   storage?: StorageLike | false;
+  /** The ids of the users to ignore from the start. See {@link Client.ignore}. */
+  ignored?: Iterable<string>;
   /** Logs commands, replies and changes of state, to the console or to a function. Tokens and message content are left out. */
   debug?: boolean | ((line: string) => void);
 }
@@ -65,6 +67,17 @@ export interface Client {
    * rooms disconnects.
    */
   room<T = undefined>(name: string, options?: RoomOptions<T>): Room<T>;
+  /** The ids of the ignored users. The array keeps its identity until it changes. */
+  readonly ignored: readonly string[];
+  /**
+   * Hides a user's messages, at once and in all rooms except those that the viewer moderates. The server is not told, and the list
+   * is not stored: save it on the event `ignored`.
+   */
+  ignore(user: string): void;
+  /** Shows a user's messages again. Earlier ones return to the lists if the viewer may read history. */
+  unignore(user: string): void;
+  /** Replaces the list of ignored users. Call it when a user signs in or out, because the client never clears the list. */
+  setIgnored(users: Iterable<string>): void;
   /** Checks the connection now. Call it when the device wakes up or comes back online. Automatic in browsers. */
   wake(): void;
   /** Reports that the application has moved to the background (true) or the foreground (false). Automatic in browsers. */
@@ -85,6 +98,8 @@ export interface Client {
 
 export interface ClientEvents {
   state: ConnectionState;
+  /** The list of ignored users has changed. */
+  ignored: readonly string[];
 }
 
 export type Off = () => void;
@@ -181,6 +196,8 @@ export interface Room<T = undefined> {
   retract(message: Address | number, options?: CallOptions): Promise<void>;
   /** Puts a message into the moderators' review queue. */
   report(message: Address | number, reason?: string, options?: CallOptions): Promise<void>;
+  /** Whether the room hides this user's messages: the user is ignored, and the viewer is neither that user nor a moderator. */
+  hides(user: string): boolean;
   /** Reads the room's settings. Only moderators get `moderators`, `words` and `spam`. `state` has the rest without a call. */
   settings(options?: CallOptions): Promise<Settings>;
   /** Changes the settings that `change` names, and resolves to all of them. For moderators. */
@@ -218,6 +235,8 @@ export interface RoomEvents<T> {
   retract: number;
   /** All of a user's messages before `seq` were retracted. If `user` is `"*"`, the room was cleared or deleted. */
   purge: Purge;
+  /** {@link Room.hides} has changed for some user. Remove what you have drawn of these seqs, which are among the last 10,000. */
+  hide: readonly number[];
   /** `messages` was replaced. Remove what you have drawn from earlier events. */
   reset: Reset;
   presence: Presence;
@@ -396,7 +415,7 @@ export interface Message<T = undefined> {
   readonly purge?: string;
   /** With the purge of `"*"`: the room was cleared, and not deleted. */
   readonly cleared?: boolean;
-  /** Why the content is missing: `retracted`, or `withheld` if this user may not see it. */
+  /** Why the content is missing: `retracted`, `withheld` if this user may not see it, or `ignored` if the room hides its sender. */
   readonly gone?: string;
   /** Visible only to its author and moderators. */
   readonly shadow?: boolean;

@@ -220,6 +220,19 @@ sample("settings.ts", "switches to subscribers only, and shows the pin", async (
   assert.deepEqual((await globalThis.room.settings()).words, ["spoiler"]);
 });
 
+sample("ignoring.ts", "reports a message, and adds its sender to the stored list", async (run) => {
+  provide({ localStorage: page.localStorage });
+  localStorage.setItem("ignored", '["bob"]');
+  lobby.publish("spam", "eve");
+  const { reportAndIgnore } = await run();
+  await until(() => globalThis.room.messages.length > 0);
+
+  await reportAndIgnore(globalThis.room.messages[0], "rude");
+
+  assert.equal(server.sent.find(({ command }) => command === "moderate").body.reason, "rude");
+  await until(() => localStorage.getItem("ignored") === '["bob","eve"]');
+});
+
 sample("native.ts", "checks the connection when the app becomes active", async (run) => {
   await run();
   await joined();

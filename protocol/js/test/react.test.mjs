@@ -10,7 +10,7 @@ import { timeInSteps } from "./steps.mjs";
 
 timeInSteps();
 
-const { useConnection, useReview, useRoom } = await source("react");
+const { useConnection, useIgnored, useReview, useRoom } = await source("react");
 const { act, createElement: h, StrictMode, useEffect, useState } = tool("react");
 const { renderToString } = tool("react-dom/server");
 
@@ -59,6 +59,18 @@ function Chat({ client, name = "lobby", seen = {} }) {
     room.messages.map((m) => h("li", { key: m.id }, `${m.value}:${m.status} `)),
   );
 }
+
+test("ignoring a user renders the room and the list of ignored users again", async (t) => {
+  const { server, client } = setup(t);
+  server.room("lobby").publish("spam", "eve");
+  const Ignored = () => useIgnored(client).join();
+  await mount(t, [h(Chat, { client, key: 1 }), h(Ignored, { key: 2 })]);
+  await until(() => text() === "SPAM:sent ");
+
+  await act(async () => client.ignore("eve"));
+
+  await until(() => text() === "eve");
+});
 
 test("a room in StrictMode: messages, one's own at once, and one join", async (t) => {
   const { server, client, joins } = setup(t);

@@ -30,6 +30,7 @@ export class Comments {
   private readonly purges = new Map<string, number>();
   /** The seq of the notice that the track was deleted. */
   private deletedBefore = 0;
+  private hiddenAuthors: ReadonlySet<string> = new Set();
 
   constructor(private readonly onRemoved: (comment: TrackComment) => void) {}
 
@@ -37,7 +38,7 @@ export class Comments {
   add(comment: TrackComment, limit = Infinity): void {
     const { seq, at, author } = comment;
     const wasRemoved = seq < this.deletedBefore || this.retracted.has(seq) || seq < (this.purges.get(author) ?? 0);
-    if (wasRemoved) return;
+    if (wasRemoved || this.isHidden(comment)) return;
 
     const segment = this.segments.get(segmentOf(at)) ?? new Map<number, TrackComment>();
     this.segments.set(segmentOf(at), segment);
@@ -67,6 +68,14 @@ export class Comments {
     this.remove((comment) => comment.author === author && comment.seq < seq);
   }
 
+  /** Keeps out the comments of these authors from now on. Returns whether another author is no longer hidden. */
+  hide(authors: ReadonlySet<string>): boolean {
+    const previous = this.hiddenAuthors;
+    this.hiddenAuthors = authors;
+    this.remove((comment) => this.isHidden(comment));
+    return [...previous].some((author) => !authors.has(author));
+  }
+
   deleteBefore(seq: number): void {
     this.deletedBefore = Math.max(seq, this.deletedBefore);
     this.remove((comment) => comment.seq < seq);
@@ -94,5 +103,10 @@ export class Comments {
     this.retracted.clear();
     this.purges.clear();
     this.deletedBefore = 0;
+  }
+
+  /** An author is a short hash, so an ignored user may have the same one as the viewer. */
+  private isHidden({ author, own }: TrackComment): boolean {
+    return !own && this.hiddenAuthors.has(author);
   }
 }

@@ -96,6 +96,15 @@ class OpenTrack implements Track {
       if (user === allUsers) this.comments.deleteBefore(seq);
     });
 
+    // Answers over HTTP do not pass the room, so the track hides ignored users itself.
+    const hideIgnored = () => {
+      const users = options.client?.ignored.filter((user) => this.room?.hides(user)) ?? [];
+      const lacksComments = this.comments.hide(new Set(users.map((user) => authorOf(name, user))));
+      if (lacksComments) this.stopStream(0);
+    };
+    hideIgnored();
+    this.room?.on("hide", hideIgnored);
+
     // The previous user's comments may be shadowed. Those that are not come back with the segments.
     this.room?.on("reset", ({ reason }) => {
       if (reason !== "user") return;

@@ -34,7 +34,7 @@ export interface CommentDraft extends Pick<Danmaku, "at" | "mode" | "color" | "s
 }
 
 export interface TrackEvents {
-  /** A loaded comment was retracted or purged, or its track was deleted. Thinning does not cause it. */
+  /** A loaded comment was retracted or purged, its author was ignored, or its track was deleted. Thinning does not cause it. */
   remove: TrackComment;
   /** Loading has failed, or the room was lost. The track tries again by itself. */
   error: BarrageError;

@@ -273,8 +273,8 @@ export class Follower<T> implements Delayer<T> {
     const { first, last } = hole ?? { first: this.queuedUpTo + 1, last: Infinity };
     try {
       const page = await (seek
-        ? pageAround(this.room, this.playerTime, signal)
-        : pageFrom(this.room, first, signal, Math.min(pageSize, last - first + 1)));
+        ? pageAround(this.screen, this.playerTime, signal)
+        : pageFrom(this.screen, first, signal, Math.min(pageSize, last - first + 1)));
       if (signal.aborted) return;
       if (page.epoch !== this.screen.epoch()) throw temporary("unavailable", "The page is of another epoch than the room");
       if (seek) this.seekTo(page);

@@ -5,6 +5,7 @@ import { deadlineOf, onAbort } from "../deadline.js";
 import { type Delayable, type Delayer, delay, type Screen } from "../delay.js";
 import { BarrageError, warn } from "../errors.js";
 import type { Extended } from "../extend.js";
+import type { IgnoreList } from "../ignored.js";
 import { maxHistory } from "../limits.js";
 import { linger } from "../times.js";
 import type { Off, Room, RoomOptions, RoomState, StreamOptions } from "../types.js";
@@ -25,6 +26,7 @@ const eventNames = [
   "gap",
   "retract",
   "purge",
+  "hide",
   "reset",
   "presence",
   "sanction",
@@ -36,14 +38,14 @@ const eventNames = [
 const defaultStep = 50;
 
 /** Serves `client.room()`. Never throws: invalid options are reported in the room's state. */
-export function openRoom<T>(connection: Connection, name: string, options: RoomOptions<T>): Room<T> {
+export function openRoom<T>(connection: Connection, ignored: IgnoreList, name: string, options: RoomOptions<T>): Room<T> {
   const problem = unknownField("the room's options", options, [...optionNames, "shows"]);
   if (problem) warn(new BarrageError("bad_argument", problem));
 
   try {
     checkRoom(name, options);
   } catch (error) {
-    return newHandle(refusedRoom<T>(connection, name, error as BarrageError));
+    return newHandle(refusedRoom<T>(connection, ignored, name, error as BarrageError));
   }
 
   const open = connection.rooms.get(name) as SharedRoom<T> | undefined;
@@ -53,14 +55,14 @@ export function openRoom<T>(connection: Connection, name: string, options: RoomO
   }
 
   open?.close();
-  const room = new SharedRoom(connection, name, options);
+  const room = new SharedRoom(connection, ignored, name, options);
   room.open();
   return newHandle(room, options.shows);
 }
 
 /** A room that is lost from the start and is never joined. */
-function refusedRoom<T>(connection: Connection, name: string, error: BarrageError): SharedRoom<T> {
-  const room = new SharedRoom<T>(connection, name, {});
+function refusedRoom<T>(connection: Connection, ignored: IgnoreList, name: string, error: BarrageError): SharedRoom<T> {
+  const room = new SharedRoom<T>(connection, ignored, name, {});
   room.membership.close(error);
   room.lost(error);
   warn(error);
@@ -153,8 +155,10 @@ function newHandle<T>(room: SharedRoom<T>, shows?: RoomOptions<T>["shows"]): Roo
     },
     async history(options = {}) {
       checkHistoryOptions(options);
-      return room.history.read(options, deadlineOf(options));
+      const page = await room.history.read(options, deadlineOf(options));
+      return { ...page, messages: page.messages.map(view.unlessIgnored) };
     },
+    hides: (user) => view.hiddenUsers.has(user),
     ...moderationCalls(
       connection.calls,
       name,
@@ -221,6 +225,7 @@ function streamOf<T>(room: SharedRoom<T>, { since, signal }: StreamOptions, hasL
       position: () => room.receiver?.position,
       moderates: () => room.state.can.moderate && room.state.can.history,
       next,
+      unlessIgnored: room.view.unlessIgnored,
       page: (query) => room.history.page(query, deadlineOf({ signal })),
     },
     since ?? room.receiver?.position,
@@ -240,6 +245,7 @@ function screenOf<T>(room: SharedRoom<T>, delayer: Delayer<T>): Screen<T> {
       view.startAfter({ epoch, seq: next - 1 });
       view.reportReset("seek");
     },
+    history: (options) => room.history.read(options, deadlineOf(options)),
     fill: () => room.pager.fill(),
     showNewest() {
       if (!room.receiver || room.handles === 0) return;

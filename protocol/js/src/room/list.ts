@@ -215,7 +215,7 @@ export class MessageList<T> {
     if (message.retracts) return this.retract(message);
 
     const line = this.lines.find(message.seq);
-    if (message.gone === "withheld") {
+    if (message.gone === "withheld" || message.gone === "ignored") {
       if (line) this.lines.remove((other) => other === line);
     } else if (line?.entry.time === message.time) {
       // The times are compared because a room that has lost its newest messages reuses their seqs.

@@ -168,7 +168,7 @@ export class Pager<T> {
 
       // `follow` keeps the messages that are ahead of the video. If it keeps them all, the search continues before the page.
       const due = view.delayer?.delayOlder(page.messages, before) ?? page.messages;
-      const readable = due.filter(view.list.drawn.isReadable);
+      const readable = due.filter((message) => view.list.drawn.isReadable(view.unlessIgnored(message)));
       const messages = newest(due, readable, limit - found);
       const hasSpace = view.addPage(messages);
       if (due.length === 0) {

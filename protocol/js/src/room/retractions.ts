@@ -60,6 +60,10 @@ export class Delivered {
     return [...this.senders.keys()].some((seq) => first <= seq && seq <= last);
   }
 
+  seqsOf(isSender: (user: string) => boolean): number[] {
+    return [...this.senders].filter(([, sender]) => isSender(sender)).map(([seq]) => seq);
+  }
+
   /** Returns whether the message had been delivered. */
   remove(seq: number): boolean {
     return this.senders.delete(seq);

@@ -4,6 +4,7 @@ import { describeState } from "../debug.js";
 import { BarrageError, sanctionOf, temporary } from "../errors.js";
 import { events } from "../events.js";
 import type * as wire from "../frames.js";
+import { haveSameMembers, type IgnoreList } from "../ignored.js";
 import { maxRecent } from "../limits.js";
 import type { OpenRoom } from "../link.js";
 import type { Frame, Read } from "../read.js";
@@ -53,6 +54,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   constructor(
     readonly connection: Connection,
+    private readonly ignored: IgnoreList,
     readonly name: string,
     readonly options: RoomOptions<T>,
   ) {
@@ -75,6 +77,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.publisher = new Publisher(connection.outbox, name, this.view.list);
     const received = () => (this.membership.isJoined ? this.receiver?.position.seq : undefined);
     this.pager = new Pager(connection, this.history, this.view, this.recent, received, () => this.state.can.history);
+    this.view.hiddenUsers = ignored.hiddenIn(this.state);
   }
 
   open(): void {
@@ -139,6 +142,17 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   restarted(): void {
     this.expectsNewToken = true;
+  }
+
+  /** Also called when the user or the rights change, since they decide whom the room hides. */
+  ignoredChanged(): void {
+    const { view } = this;
+    const users = this.ignored.hiddenIn(this.state);
+    if (haveSameMembers(users, view.hiddenUsers)) return;
+
+    const { hasLostLines, lacksLines } = view.hideUsers(users);
+    if (hasLostLines) this.pager.fillSoon(0);
+    if (lacksLines && this.state.can.history) this.pager.recheck(0);
   }
 
   ended(error: BarrageError): void {
@@ -289,6 +303,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.rights = rights;
     if (rights) this.viewer.sawRights(rights);
     this.setState({ user: this.connection.state.user, ...(rights && stateOf(rights)), ...more });
+    this.ignoredChanged();
     this.watchMute();
     if (rights) this.pager.resume();
 

@@ -3,7 +3,7 @@ import type { BarrageError } from "../errors.js";
 import type * as wire from "../frames.js";
 import { maxHistory } from "../limits.js";
 import { maxRetryBackoff } from "../times.js";
-import type { Arrival, Page } from "../types.js";
+import type { Arrival, Message, Page } from "../types.js";
 import { type Position, positionAfter } from "./position.js";
 
 /** Arrivals, and the position just before them. Without arrivals, it only wakes the stream. */
@@ -22,6 +22,7 @@ export interface Source<T> {
   /** Waits for the room to receive something. */
   next(): Promise<Received<T>>;
   page(query: wire.History): Promise<Page<T>>;
+  unlessIgnored(message: Message<T>): Message<T>;
 }
 
 const isBehind = (at: Position, other: Position) => at.epoch !== other.epoch || at.seq < other.seq;
@@ -50,7 +51,7 @@ export async function* stream<T>(source: Source<T>, start?: Position): AsyncGene
     for (const arrival of arrivals) {
       if (source.ended()) return;
       at = positionAfter(arrival);
-      yield arrival;
+      yield arrival.message ? { message: source.unlessIgnored(arrival.message) } : arrival;
     }
   }
 }

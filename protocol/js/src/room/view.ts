@@ -5,7 +5,7 @@ import type { Link } from "../link.js";
 import type { Gap, Message, Reset, RoomEvents } from "../types.js";
 import type { Line, Place } from "./lines.js";
 import { MessageList } from "./list.js";
-import { type Decode, tombstone } from "./message.js";
+import { type Decode, hasContent, tombstone } from "./message.js";
 import { type Position, positionAfter } from "./position.js";
 import { allUsers, Delivered, Retractions } from "./retractions.js";
 
@@ -33,6 +33,10 @@ export class View<T> {
   delayer?: Delayer<T>;
   /** Whether the user may see the shadowed messages of others. */
   seesShadows = false;
+  /** The ignored users whose messages are hidden in this room. */
+  hiddenUsers: ReadonlySet<string> = new Set();
+  /** Those of `hiddenUsers` whose messages were left out of the list. */
+  private readonly leftOut = new Set<string>();
   /** The last seq that was shown in room order. Messages that were shown early do not count. */
   shownUpTo = 0;
   /** Incremented to invalidate the pages of history that are being read. */
@@ -195,6 +199,29 @@ export class View<T> {
     this.options.counted();
   }
 
+  /** Replaces `hiddenUsers`. Returns whether that has removed lines, and whether history has lines that may return. */
+  hideUsers(users: ReadonlySet<string>): { hasLostLines: boolean; lacksLines: boolean } {
+    const { lines } = this.list;
+    const previous = this.hiddenUsers;
+    this.hiddenUsers = users;
+
+    const returning = [...this.leftOut].filter((user) => !users.has(user));
+    for (const user of returning) this.leftOut.delete(user);
+
+    const removed = lines.remove((line) => lines.isMessage(line) && users.has(line.entry.sender));
+    for (const { entry } of removed) this.leftOut.add(entry.sender);
+    lines.uncount(({ sender }) => users.has(sender));
+    this.options.counted();
+
+    const seqs = this.delivered.seqsOf((user) => users.has(user) && !previous.has(user));
+    this.options.emit("hide", seqs);
+    return { hasLostLines: removed.length > 0, lacksLines: returning.length > 0 };
+  }
+
+  /** Returns a tombstone for the message of a hidden user. A retraction stays, because it still applies. */
+  readonly unlessIgnored = (message: Message<T>): Message<T> =>
+    hasContent(message) && this.hiddenUsers.has(message.sender) ? ignoredTombstone(message) : message;
+
   /**
    * Finds the first message of another user that is later than `time`, and removes other users' lines from there on.
    * Returns them, so that `follow` can show them when they are due.
@@ -267,8 +294,15 @@ export class View<T> {
     this.retracted.clear();
   }
 
-  /** Hides what only moderators may see. The edge may have sent the message while the user was still a moderator. */
+  /** Returns the message as the list gets it. */
   private permitted(message: Message<T>): Message<T> {
+    // Not even a deleted message of an ignored user leaves a line.
+    if (this.hiddenUsers.has(message.sender) && !message.retracts) {
+      this.leftOut.add(message.sender);
+      return ignoredTombstone(message);
+    }
+
+    // The edge may have sent a shadowed message while the user was still a moderator.
     if (!message.shadow || this.seesShadows) return message;
     return message.sender === this.options.link.state.user ? withoutShadow(message) : tombstone(message, "withheld");
   }
@@ -276,6 +310,11 @@ export class View<T> {
 
 /** Samples never omit retractions, and those of another epoch do not matter. */
 export const mayHideRetractions = (reason: string) => reason !== "merged" && reason !== "epoch";
+
+/** The display name is user content too. */
+function ignoredTombstone<T>(message: Message<T>): Message<T> {
+  return tombstone({ ...message, name: "" }, "ignored");
+}
 
 function withoutShadow<M extends Message<unknown>>({ shadow, ...message }: M): M {
   return message as M;
