@@ -7,6 +7,7 @@ import 'api.dart';
 import 'discovery.dart';
 import 'expect.dart';
 import 'handles.dart';
+import 'ignoring.dart';
 import 'life_cycle.dart';
 import 'tables.dart';
 import 'vectors.dart';
@@ -17,6 +18,7 @@ Future<void> main(List<String> args) async {
     ...vectorTests(),
     ...apiTests,
     ...holderTests,
+    ...ignoringTests,
     ...lifeCycleTests,
     ...discoveryTests,
     ...tableTests

@@ -7,6 +7,7 @@ import 'connection.dart';
 import 'endpoints.dart';
 import 'errors.dart';
 import 'event_queue.dart';
+import 'ignored.dart';
 import 'json.dart';
 import 'limits.dart';
 import 'membership.dart';
@@ -51,6 +52,7 @@ class BarrageClient {
 
   final Duration _timeout;
   final _rooms = <String, Membership>{};
+  final _ignored = IgnoreList();
   final _states = StreamController<ClientState>.broadcast();
   late final Connection _connection;
 
@@ -151,7 +153,10 @@ class BarrageClient {
     } else if (state is Closed) {
       _outbox.close(state.error);
       _rooms.values.forEach(_stopIfClosed);
-      if (_connection.disposed) unawaited(_states.close());
+      if (_connection.disposed) {
+        unawaited(_states.close());
+        _ignored.close();
+      }
     }
   }
 
@@ -190,6 +195,7 @@ extension RoomHandles on BarrageClient {
     final membership = _rooms[name] ??= Membership(
       name,
       _connection,
+      _ignored,
       recent: recent,
       sampling: deliverRate == null
           ? {'samples': true}
@@ -201,6 +207,27 @@ extension RoomHandles on BarrageClient {
     return OpenRoom(membership, events, _outbox, _timeout.inMilliseconds,
         () => _release(membership, events));
   }
+}
+
+/// Hides users from the viewer, in all rooms except those that the viewer
+/// moderates. The server is not told.
+extension ClientIgnoring on BarrageClient {
+  /// The ids of the ignored users.
+  Set<String> get ignored => _ignored.users;
+
+  /// The changes of [ignored]. Store the list, and remove the lines that are
+  /// shown with `shown.removeWhere(room.hides)`. The stream ends with [close].
+  Stream<Set<String>> get ignoredChanges => _ignored.changes;
+
+  /// From now on, the messages of [user] cause no `MessageEvent`.
+  void ignore(String user) => setIgnored([...ignored, user]);
+
+  /// New messages of [user] arrive again. Earlier ones are in history.
+  void unignore(String user) => setIgnored(ignored.difference({user}));
+
+  /// Replaces the list. Call it when a user signs in or out, because the client
+  /// never clears the list.
+  void setIgnored(Iterable<String> users) => _ignored.replace(users);
 }
 
 void _checkUrl(Uri url, String name, List<String> schemes) {

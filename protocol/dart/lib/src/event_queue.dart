@@ -10,11 +10,17 @@ const _maxSceneDelay = 2000;
 
 /// A broadcast stream that keeps events while it has no listener.
 class EventQueue {
+  EventQueue(this._isHidden);
+
+  /// Asked at the last moment, since the app may ignore a user while that
+  /// user's messages wait here.
+  final bool Function(RoomEvent) _isHidden;
   final _backlog = <({RoomEvent event, int since})>[];
   late final _controller =
       StreamController<RoomEvent>.broadcast(onListen: _drain);
 
-  late final Stream<RoomEvent> stream = _controller.stream;
+  late final Stream<RoomEvent> stream =
+      _controller.stream.where((event) => !_isHidden(event));
 
   void add(RoomEvent event) {
     if (_controller.isClosed) return;

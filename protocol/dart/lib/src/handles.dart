@@ -12,6 +12,11 @@ const _maxLog = 2 * maxRecent;
 /// Passes a room's events to each of its handles. The edge sends the recent
 /// messages only once, so they are kept for handles that come later.
 class Handles {
+  Handles(this._isHidden);
+
+  /// Whether an event is a message of an ignored user. The answer may change
+  /// while the event waits.
+  final bool Function(RoomEvent) _isHidden;
   final _queues = <EventQueue>{};
   final _log = Queue<RoomEvent>();
 
@@ -20,11 +25,12 @@ class Handles {
   /// Adds a handle, whose events begin with [current] and up to [recent]
   /// earlier messages.
   EventQueue add(Iterable<RoomEvent> current, int recent) {
-    final queue = EventQueue();
+    final queue = EventQueue(_isHidden);
     current.forEach(queue.add);
 
-    var surplus = _log.whereType<MessageEvent>().length - recent;
-    _log
+    final log = _log.where((event) => !_isHidden(event));
+    var surplus = log.whereType<MessageEvent>().length - recent;
+    log
         .skipWhile((event) => event is! MessageEvent || surplus-- > 0)
         .forEach(queue.add);
 
@@ -40,6 +46,7 @@ class Handles {
   void close() => _queues.toList().forEach(remove);
 
   void emit(RoomEvent event) {
+    if (_isHidden(event)) return; // so it takes no space in the log or a queue
     _remember(event);
     for (final queue in _queues) {
       queue.add(event);

@@ -9,6 +9,7 @@ import 'errors.dart';
 import 'event_queue.dart';
 import 'events.dart';
 import 'handles.dart';
+import 'ignored.dart';
 import 'json.dart';
 import 'reader.dart';
 import 'room_state.dart';
@@ -20,14 +21,15 @@ const _futureRetries = 6;
 
 /// Keeps the client in one room, across sessions, bans and users.
 class Membership {
-  Membership(this.name, this._connection,
+  Membership(this.name, this._connection, this._ignored,
       {required this.recent, required this.sampling});
 
   final String name;
   final Connection _connection;
+  final IgnoreList _ignored;
   final int recent;
   final Json sampling;
-  final handles = Handles();
+  late final handles = Handles(_isHidden);
   late var reader = Reader(_emit);
   var viewer = Viewer();
   final _retry = Alarm();
@@ -50,6 +52,10 @@ class Membership {
 
   /// Why there is no connection, as the end of an error message.
   String get cause => _connection.cause;
+
+  /// Whether the messages of [sender] are hidden, because the user ignores them.
+  bool hides(String sender) =>
+      _ignored.hides(sender, viewer.user, reader.state.can);
 
   /// Adds a handle. Its events begin with what the others already know.
   EventQueue open({required int recent, required bool reactions}) {
@@ -158,6 +164,9 @@ class Membership {
     refusal = error;
     _settle(error);
   }
+
+  bool _isHidden(RoomEvent event) =>
+      event is MessageEvent && hides(event.message.sender);
 
   void _emit(RoomEvent event) {
     if (event is MessageEvent) viewer.sawMessage(event.message);

@@ -49,7 +49,8 @@ final class Message {
   /// Whether only its sender and the moderators get it. Only moderators are told.
   final bool shadow;
 
-  /// Why the content was removed, or empty.
+  /// Why the content was removed, or empty. In history, it is `ignored` for a
+  /// message that the room hides.
   final String gone;
 
   /// The [seq] of the message that this entry removes, or 0.

@@ -53,6 +53,29 @@ extension RoomReplies on Room {
   }
 }
 
+/// Reports messages to the moderators.
+extension RoomReports on Room {
+  /// Puts the message [seq] into the moderators' review queue. It needs `report`
+  /// in [RoomState.can], and waits for a connection.
+  ///
+  /// [epoch] is that message's, by default the room's at the time of the call.
+  /// If the room has another one by then, it fails with `epochChanged`.
+  Future<void> report(int seq, {String reason = '', String? epoch}) {
+    if (seq < 1) throw RangeError.range(seq, 1, null, 'seq');
+    return _open(this)._report(seq, reason, epoch);
+  }
+}
+
+/// Applies the client's list of ignored users to a room.
+extension RoomIgnoring on Room {
+  /// Whether [message] must not be shown: its sender is ignored, and the user is
+  /// neither that sender nor a moderator here.
+  ///
+  /// The answer may change with the client's `ignoredChanges`, and with a
+  /// [StateEvent]. Then call `shown.removeWhere(room.hides)`.
+  bool hides(Message message) => _open(this)._membership.hides(message.sender);
+}
+
 /// Calls that only moderators may make.
 extension RoomModeration on Room {
   /// Like [history], with only the messages of [user]. Continue from
@@ -131,17 +154,8 @@ final class OpenRoom implements RoomHandle {
       if (user != null) 'user': user,
       if (from != null) ...{'from': from, 'epoch': _membership.reader.epoch}
     };
-    final deadline = now() + _timeout;
-    for (var failures = 0;; failures++) {
-      try {
-        return await _request('history', body, deadline - now(), _readPage);
-      } on BarrageException catch (error) {
-        final wait = error.retryAfter?.inMilliseconds ??
-            backoff(between(100, 200), 2000, failures);
-        if (!error.temporary || now() + wait >= deadline) rethrow;
-        await Future<void>.delayed(Duration(milliseconds: wait));
-      }
-    }
+    return _retry((timeout) => _request('history', body, timeout, _readPage),
+        (error) => error.temporary);
   }
 
   @override
@@ -158,10 +172,63 @@ final class OpenRoom implements RoomHandle {
     _onLeave();
   }
 
+  /// A second copy of a report adds nothing, so it is sent again if the
+  /// connection breaks. It is never sent in another user's name.
+  Future<void> _report(int seq, String reason, String? epoch) {
+    epoch ??= _membership.reader.epoch;
+    final body = {
+      'action': 'report',
+      'seq': seq,
+      if (epoch.isNotEmpty) 'epoch': epoch,
+      if (reason.isNotEmpty) 'reason': reason,
+    };
+
+    var reporter = _membership.viewer.user;
+    return _retry((timeout) {
+      reporter ??= _membership.viewer.user;
+      if (reporter != _membership.viewer.user) {
+        throw BarrageException(
+            ErrorCode.userChanged, 'the user has changed before the report');
+      }
+      return _request('moderate', body, timeout, (_) {});
+    }, (error) => error.code == ErrorCode.unreachable);
+  }
+
+  /// Repeats [attempt], with the time that is left, while its errors allow it.
+  Future<T> _retry<T>(Future<T> Function(int timeout) attempt,
+      bool Function(BarrageException) mayRetry) async {
+    final deadline = now() + _timeout;
+    for (var failures = 0;; failures++) {
+      try {
+        return await attempt(deadline - now());
+      } on BarrageException catch (error) {
+        final wait = error.retryAfter?.inMilliseconds ??
+            backoff(between(100, 200), 2000, failures);
+        if (!mayRetry(error) || now() + wait >= deadline) rethrow;
+        await Future<void>.delayed(Duration(milliseconds: wait));
+      }
+    }
+  }
+
   HistoryPage _readPage(Json frame) {
-    final page = HistoryPage.fromJson(checked(frame['messages'], 'messages'));
+    final json = checked<Json>(frame['messages'], 'messages');
+    final entries = json.list<Json>('messages').map(_unlessIgnored).toList();
+    final page = HistoryPage.fromJson({...json, 'messages': entries});
     page.messages.forEach(_membership.viewer.sawMessage);
     return page;
+  }
+
+  /// Returns a tombstone for a hidden message. A retraction stays, because it
+  /// still applies.
+  Json _unlessIgnored(Json entry) {
+    final isHidden = _membership.hides(entry.string('sender')) &&
+        Message.fromJson(entry, '').visible;
+    if (!isHidden) return entry;
+
+    return {
+      for (final field in ['seq', 'time_ms', 'sender']) field: entry[field],
+      'gone': 'ignored',
+    };
   }
 
   Future<T> _request<T>(
