@@ -133,7 +133,7 @@ func checkName(name string, limit int, punctuation, begins string) string {
 	marks := 0
 	for i, r := range name {
 		alphanumeric := r < utf8.RuneSelf && (r|lowerCaseBit >= 'a' && r|lowerCaseBit <= 'z' || r >= '0' && r <= '9') ||
-			r >= utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r))
+			r >= utf8.RuneSelf && isNameLetterOrDigit(r)
 		marks = countMarks(marks, r)
 		switch {
 		case i == 0 && !alphanumeric && !strings.ContainsRune(begins, r):
@@ -143,7 +143,7 @@ func checkName(name string, limit int, punctuation, begins string) string {
 			return "must begin with a letter or a digit"
 		case marks > maxMarks:
 			return "must not have more than 4 combining marks in a row"
-		case !alphanumeric && marks == 0 && !strings.ContainsRune(punctuation, r):
+		case !alphanumeric && !strings.ContainsRune(punctuation, r) && !isNameMark(r):
 			return "may only contain letters, digits and " + punctuation
 		}
 	}

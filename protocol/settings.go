@@ -118,8 +118,7 @@ func checkList(name string, values []string, maximum int, check func(string) err
 }
 
 func checkWord(word string) error {
-	visible := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) || unicode.Is(unicode.So, r) }
-	if len(word) > MaxRoomWord || !strings.ContainsFunc(word, visible) || strings.ContainsFunc(word, unicode.IsControl) {
+	if len(word) > MaxRoomWord || !strings.ContainsFunc(word, isVisibleInWord) || strings.ContainsFunc(word, unicode.IsControl) {
 		return Errorf(BadArgument, "a word has at most %d bytes on one line, with a letter, a digit or an emoji", MaxRoomWord)
 	}
 	return nil
