@@ -4,7 +4,7 @@
 // controllers, some of which cannot be had.
 module github.com/barrage-im/barrage/fleet/test/lab
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/cloudnativelabs/kube-router/v2 v2.1.0

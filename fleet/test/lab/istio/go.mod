@@ -4,7 +4,7 @@
 // it follows the tests of dependencies, some of which cannot be had.
 module github.com/barrage-im/barrage/fleet/test/lab/istio
 
-go 1.26.0
+go 1.27.0
 
 tool istio.io/istio/pilot/cmd/pilot-discovery
 
