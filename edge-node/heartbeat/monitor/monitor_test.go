@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"runtime"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -14,9 +13,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two of them
-	// fire on different CPUs at once. These tests fire very many. Races are still found on one CPU.
-	runtime.GOMAXPROCS(1)
 	goleak.VerifyTestMain(m)
 }
 
