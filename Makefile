@@ -26,7 +26,8 @@ VULNCHECK  := $(TOOLS)/govulncheck@v1.11.0
 export GOTESTSUM
 
 # Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS, Dart, Gitea, Consul and Compose into TOOLS.
-export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/gitea/bin:$(CURDIR)/$(TOOLS)/consul/bin:$(CURDIR)/$(TOOLS)/compose/bin
+# It puts Node there only if yours is missing or too old, so that folder comes first.
+export PATH := $(CURDIR)/$(TOOLS)/node/bin:$(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/gitea/bin:$(CURDIR)/$(TOOLS)/consul/bin:$(CURDIR)/$(TOOLS)/compose/bin
 
 ##@ Every day
 .PHONY: run test test-kubernetes test-failed check lint gen help
@@ -108,7 +109,7 @@ test-hosts: .hosts-system $(TOOLS)/debian $(GOTESTSUM) ## the units under real s
 	$(SCOPE) .ci/test hosts -count=1 -timeout 20m
 
 test-model: bin/barrage ## pages and a back end against a model, for each of SEEDS; SHRINK=1 shortens failures
-	BARRAGE=bin/barrage BARRAGE_SEEDS="$(SEEDS)" BARRAGE_SHRINK="$(SHRINK)" node --no-warnings --experimental-websocket $(WEB)/model/main.mjs
+	BARRAGE=bin/barrage BARRAGE_SEEDS="$(SEEDS)" BARRAGE_SHRINK="$(SHRINK)" node --no-warnings $(WEB)/model/main.mjs
 
 test-restless: SEEDS = 1-300
 test-restless: .all-tools ## a viewer who swipes, signs in and out and loses connections, with each SDK, for each of SEEDS

@@ -22,7 +22,7 @@ jobs:
     # In CI a skipped test is a failure. So the tests get Debian's packages, and root
     # with the right to mount file systems and to create network namespaces.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -14,7 +14,7 @@ runs:
       run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
     - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
       with:
-        node-version: 20 # the oldest that the SDK supports
+        node-version: 26
     - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with:
         micromamba-version: 2.9.0-0

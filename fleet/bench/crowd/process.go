@@ -79,7 +79,7 @@ func StartSDK(ctx context.Context, s Server, cfg SDKConfig) (*Process, error) {
 		members = append(members, map[string]string{"name": user, "room": cfg.Room, "token": signed})
 	}
 
-	cmd := exec.CommandContext(ctx, "node", "--no-warnings", "--experimental-websocket", cfg.Driver)
+	cmd := exec.CommandContext(ctx, "node", "--no-warnings", cfg.Driver)
 	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+cfg.CAFile)
 	endpoints := []string{"wss://" + s.Address + s.Dialect.Path}
 	return start(cmd, map[string]any{"endpoints": endpoints, "members": members, "video": cfg.Video.UnixMilli(), "trace": cfg.Trace})

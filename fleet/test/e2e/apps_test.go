@@ -22,7 +22,8 @@ import (
 
 const appsDir = "apps"
 
-// compileTypeScript bundles a file of appsDir without its packages. Node 20 cannot run TypeScript.
+// compileTypeScript bundles a file of appsDir without its packages. It is for browsers, and for scripts
+// that import the SDK's sources, which Node cannot run: they name each other as .js files.
 func compileTypeScript(t *testing.T, name string) string {
 	t.Helper()
 	need.NPM(t, sdkDir)
@@ -45,8 +46,8 @@ func TestMetroAndHermes(t *testing.T) {
 		t.Skip("needs Hermes, whose npm package has no build for this CPU")
 	}
 	need.NPM(t, appsDir)
-	script(t, node, "--no-warnings", "--experimental-websocket", tempfile.Write(t, "metro.mjs", compileTypeScript(t, "metro.ts")),
-		"../"+appsDir, t.TempDir(), startDev(t).endpoint(0))
+	need.NPM(t, sdkDir)
+	script(t, node, "--no-warnings", "../"+appsDir+"/metro.ts", t.TempDir(), startDev(t).endpoint(0))
 }
 
 // firefoxPrefs sends Firefox's background requests to the test's server. Loopback addresses bypass a proxy.

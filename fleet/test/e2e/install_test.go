@@ -86,9 +86,6 @@ func newReaderProject(t *testing.T) *readerProject {
 		cd "$2"
 		git --work-tree=. add --all
 		git --work-tree=. -c user.name=Test -c user.email=test@example.com commit --quiet --message "the working tree"`, repository, checkout)
-	if p.sh(`node --print "typeof WebSocket"`) == "undefined" {
-		p.env = append(p.env, "NODE_OPTIONS=--experimental-websocket")
-	}
 	return p
 }
 

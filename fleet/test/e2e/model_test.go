@@ -17,7 +17,7 @@ import (
 func TestPagesAgreeWithTheModel(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), need.Program(t, "node"), "--no-warnings", "--experimental-websocket", "model/main.mjs")
+	cmd := exec.CommandContext(t.Context(), need.Program(t, "node"), "--no-warnings", "model/main.mjs")
 	cmd.Dir = webDir
 	// Without seeds, the script takes its own few.
 	cmd.Env = append(os.Environ(), "BARRAGE="+rig.Binary(t), "BARRAGE_SEEDS=")

@@ -69,7 +69,7 @@ func startWebCrowd(t *testing.T, l *rig.Load, n int, delay time.Duration) *webCr
 			endpoints = append(endpoints, e)
 		}
 	}
-	cmd := exec.Command(node, "--no-warnings", "--experimental-websocket", "sdk-load.mjs") //nolint:noctx // it closes its browser and exits when its input ends
+	cmd := exec.Command(node, "--no-warnings", "sdk-load.mjs") //nolint:noctx // it closes its browser and exits when its input ends
 	cmd.Dir = webDir
 	cmd.SysProcAttr = proc.Child(syscall.SIGTERM)
 	in, err := cmd.StdinPipe()

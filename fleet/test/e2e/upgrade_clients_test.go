@@ -37,7 +37,7 @@ func TestUpgradeLeavesReleasedClientsWorking(t *testing.T) {
 		sdk := tempfile.Write(t, "sdk.mjs", r.source(t, r.sdk))
 		for language, command := range map[string][]string{
 			"go": {r.withSDK(t, string(program))},
-			"js": {need.Program(t, "node"), "--no-warnings", "--experimental-websocket", "testdata/released_client.mjs", sdk},
+			"js": {need.Program(t, "node"), "--no-warnings", "testdata/released_client.mjs", sdk},
 		} {
 			room := language + r.name
 			mia := s.person(t, 1, "mia-"+room, withRole(protocol.RoleOwner))

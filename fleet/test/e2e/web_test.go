@@ -49,7 +49,7 @@ func TestIndependentClient(t *testing.T) {
 	node := need.Program(t, "node")
 	d := startDev(t)
 	d.moderator(t)
-	script(t, node, "--no-warnings", "--experimental-websocket", "client.mjs", d.endpoint(0), "mia")
+	script(t, node, "--no-warnings", "client.mjs", d.endpoint(0), "mia")
 }
 
 var devWebTransport = regexp.MustCompile(`WebTransport (https://\S+), whose certificate has the SHA-256 ([0-9a-f]{64})`)

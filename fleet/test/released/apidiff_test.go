@@ -76,7 +76,7 @@ func TestChangesOfGoPackagesAreJudged(t *testing.T) {
 // writeModule returns the folder of a module that has our path and the given files.
 func writeModule(t *testing.T, files map[string]string) string {
 	root := t.TempDir()
-	files["go.mod"] = "module MODULE\ngo 1.26"
+	files["go.mod"] = "module MODULE\ngo 1.27"
 
 	for name, text := range files {
 		path := filepath.Join(root, name)

@@ -85,7 +85,7 @@ func buildJavaScript(t *testing.T) []string {
 
 	bundle := filepath.Join(t.TempDir(), "app.mjs")
 	compile(t, sdkDir+"/node_modules/.bin/esbuild", "app.ts", "--bundle", "--format=esm", "--platform=node", "--outfile="+bundle)
-	return []string{node, "--no-warnings", "--experimental-websocket", bundle}
+	return []string{node, "--no-warnings", bundle}
 }
 
 func buildGo(t *testing.T) []string {

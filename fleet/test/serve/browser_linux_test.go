@@ -49,10 +49,7 @@ func chatInBrowser(t *testing.T, page, token, rootFile string) {
 	execute(t, "certutil", "-d", "sql:"+store, "-N", "--empty-password")
 	execute(t, "certutil", "-d", "sql:"+store, "-A", "-n", "Pebble", "-t", "C,,", "-i", rootFile)
 
-	// Node 20 cannot run TypeScript.
-	script := execute(t, "env", "-C", webDir, "node", "-p",
-		`require("typescript").transpile(process.argv[1], { target: "esnext" })`, read(t, webDir, "production-guide.ts"))
 	t.Log(execute(t, "env", "-C", webDir, "HOME="+home, "CHROMIUM="+needBrowser(t),
 		"SITE=https://"+siteDomain, "SITE_KEY="+base64.StdEncoding.EncodeToString(siteKey[:]),
-		"node", "--input-type=module", "-e", script))
+		"node", "production-guide.ts"))
 }

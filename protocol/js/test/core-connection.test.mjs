@@ -290,9 +290,9 @@ test("TokenRefused closes the client until reconnect()", async (t) => {
 
 test("a permanent error closes the client with a hint", async (t) => {
   const { server, client, pass } = setup(t);
-  const builtIn = Object.getOwnPropertyDescriptor(globalThis, "WebSocket"); // from Node 22 on
+  const builtIn = Object.getOwnPropertyDescriptor(globalThis, "WebSocket");
   delete globalThis.WebSocket;
-  t.after(() => builtIn && Object.defineProperty(globalThis, "WebSocket", builtIn));
+  t.after(() => Object.defineProperty(globalThis, "WebSocket", builtIn));
   const cases = [
     [client("ada", { endpoints: [] }), "bad_endpoint"],
     [client("ada", { endpoints: undefined }), "bad_endpoint"],

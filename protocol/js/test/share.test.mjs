@@ -390,6 +390,6 @@ test("where a browser has no locks, each tab has a connection of its own", async
   class WebSocket {}
   assert.equal(share("", { WebSocket, navigator: {} }), WebSocket);
   assert.equal(share("", { WebSocket, BroadcastChannel: class {}, navigator: {} }), WebSocket);
-  if (globalThis.navigator) t.mock.getter(globalThis, "navigator", () => ({})); // newer versions of Node have locks
+  t.mock.getter(globalThis, "navigator", () => ({})); // Node has locks
   assert.equal(share(), globalThis.WebSocket);
 });

@@ -1,14 +1,14 @@
 // Installs the packed SDK into an empty project, bundles every entry with Metro, and runs the bundle in Hermes.
-// Arguments: this directory, an empty one, and an edge's URL.
+// Arguments: an empty directory, and an edge's URL.
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
-import { runInHermes } from "./hermes";
+import { runInHermes } from "./hermes.ts";
 
-const [here, empty, endpoints] = process.argv.slice(2);
-process.chdir(here);
-const require = createRequire(resolve("package.json"));
+const [empty, endpoints] = process.argv.slice(2);
+process.chdir(import.meta.dirname);
+const require = createRequire(import.meta.url);
 const Metro = require("metro");
 const { getDefaultConfig, mergeConfig } = require("metro-config");
 const project = fs.realpathSync(empty);

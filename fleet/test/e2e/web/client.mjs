@@ -6,13 +6,12 @@
 // With a name behind the URL it also moderates, under that name, which the
 // server's policy must have made a moderator of every room.
 //
-//   node --experimental-websocket client.mjs ws://127.0.0.1:8080/v1/ws [NAME]
+//   node client.mjs ws://127.0.0.1:8080/v1/ws [NAME]
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 
 const [url, moderator] = process.argv.slice(2);
-assert.ok(url, "usage: node --experimental-websocket client.mjs URL [MODERATOR]");
-assert.ok(globalThis.WebSocket, "this Node has no WebSocket: run it with --experimental-websocket");
+assert.ok(url, "usage: node client.mjs URL [MODERATOR]");
 
 const PATIENCE = 60_000; // ms to wait for anything
 const room = `independent-${randomUUID()}`;

@@ -1,7 +1,7 @@
 // The test with a model: seeded sequences of what users, moderators and back ends do, against a real server. See "The test with a
 // model" in fleet/test/e2e/README.md.
 //
-//   BARRAGE=bin/barrage BARRAGE_SEEDS=1-200 node --experimental-websocket main.mjs
+//   BARRAGE=bin/barrage BARRAGE_SEEDS=1-200 node main.mjs
 //
 // BARRAGE_PARALLEL   how many sequences run at once
 // BARRAGE_SHRINK=1   shortens the sequences that fail
@@ -44,7 +44,6 @@ const parallel = Number(BARRAGE_PARALLEL || 100);
 if (!(Number.isInteger(parallel) && parallel >= 1 && parallel <= maxParallel))
   usage(`BARRAGE_PARALLEL must be 1 to ${maxParallel}`);
 if (!(patience > 0)) usage("BARRAGE_PATIENCE must be a number of seconds");
-if (!globalThis.WebSocket) usage("this Node has no WebSocket; run it with --experimental-websocket");
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(2));
 console.warn = () => {}; // the SDK warns of each connection that the test breaks
 
