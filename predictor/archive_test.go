@@ -38,7 +38,7 @@ func TestHistoryOutlivesPods(t *testing.T) {
 			s := serviceOf(t, cfg, edgesUsing(0, load))
 			s.archive = newArchive(s, m, func() bool { return leads })
 			defer inBackground(t, s.Run)()
-			pass(3*time.Minute + time.Second) // less than state_every, so only the shutdown saves
+			synctest.Sleep(3*time.Minute + time.Second) // less than state_every, so only the shutdown saves
 			return s
 		}
 		expect := func(s *service, failed bool, want ...float64) {
@@ -71,9 +71,9 @@ func TestFailedSaveIsRetriedSoon(t *testing.T) {
 		s.archive = newArchive(s, m, func() bool { return true })
 		defer inBackground(t, s.Run)()
 
-		pass(cfg.StateEvery - time.Minute + time.Second)
+		synctest.Sleep(cfg.StateEvery - time.Minute + time.Second)
 		m.downUntil = time.Now().Add(2 * time.Minute)
-		pass(3 * time.Minute)
+		synctest.Sleep(3 * time.Minute)
 
 		if len(m.data) == 0 {
 			t.Error("the history is not saved a minute after the API server has returned")

@@ -53,7 +53,7 @@ func TestWrongClockAtStart(t *testing.T) {
 						cfg := slowly(t)
 						source := &fake{load: daily, ahead: ahead}
 						_, stop := begin(t, cfg, source)
-						pass(2 * time.Minute)
+						synctest.Sleep(2 * time.Minute)
 						stop()
 						source.set(func() {
 							source.past = errNoPast // the stored history is all there is
@@ -64,13 +64,13 @@ func TestWrongClockAtStart(t *testing.T) {
 						s, stop := begin(t, cfg, source)
 						defer stop()
 						if down {
-							pass(2 * time.Minute)
+							synctest.Sleep(2 * time.Minute)
 							if got := s.published(); off > maxClockError && got != 0 {
 								t.Errorf("published %v before the source reported its time", got)
 							}
 							source.set(func() { source.err = nil })
 						}
-						pass(2 * time.Minute)
+						synctest.Sleep(2 * time.Minute)
 						now := daily(time.Now().Add(ahead))
 						if got := s.published(); got < now || got > 1.2*now {
 							t.Errorf("published %v at a load of %v", got, now)
@@ -98,16 +98,16 @@ func TestClockChangesAtRuntime(t *testing.T) {
 				source := &fake{load: daily}
 				s, stop := begin(t, cfg, source)
 				defer stop()
-				pass(5 * time.Minute)
+				synctest.Sleep(5 * time.Minute)
 				source.set(func() { source.ahead, source.past = c.ahead, errNoPast })
 				for range 20 {
 					before := s.published()
-					pass(5 * time.Second)
+					synctest.Sleep(5 * time.Second)
 					if got := s.published(); got < before/2 {
 						t.Fatalf("published %v after %v", got, before)
 					}
 				}
-				pass(10 * time.Minute)
+				synctest.Sleep(10 * time.Minute)
 				if got, now := s.published(), daily(time.Now().Add(c.ahead)); got < now {
 					t.Errorf("published %v at a load of %v", got, now)
 				}

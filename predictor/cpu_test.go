@@ -43,14 +43,14 @@ func TestPlanFollowsWhatRunsOutFirst(t *testing.T) {
 			cfg.Events, cfg.State = filepath.Join(dir, "events.yaml"), filepath.Join(dir, "state")
 			writeFile(t, cfg.Events, "events: [{start: 2000-01-01T00:20:00Z, end: 2000-01-01T01:00:00Z, size: 79000}]")
 			s, stop := begin(t, cfg, edgesUsing(c.cores, c.connections))
-			pass(10 * time.Minute)
+			synctest.Sleep(10 * time.Minute)
 			if load, _ := s.current(); load != c.connections || s.published() != c.edges*cfg.Plan.PerPod {
 				t.Errorf("%s: the current load is %v, and %v is published", name, load, s.published())
 			}
 			stop()
 			s, stop = begin(t, cfg, edgesUsing(0, 0)) // only the state has the cost now
 			defer stop()
-			pass(9 * time.Minute)
+			synctest.Sleep(9 * time.Minute)
 			if got := math.Ceil(s.published() / cfg.Plan.PerPod); got != c.show {
 				t.Errorf("%s: %v edges for the show, want %v", name, got, c.show)
 			}
@@ -65,13 +65,13 @@ func TestUnmeasuredCPUDoesNotLowerLoad(t *testing.T) {
 			cfg, edges := cpuConfig(), edgesUsing(2, 500)
 			cfg.State = filepath.Join(t.TempDir(), "state")
 			_, stop := begin(t, cfg, edges)
-			pass(10 * time.Minute)
+			synctest.Sleep(10 * time.Minute)
 			stop()
 			edges.usage = usage
 			s, stop := begin(t, cfg, edges)
 			defer stop()
 			for _, want := range []float64{80_000, max(500, 40_000*usage.Cores)} {
-				pass(3 * time.Minute)
+				synctest.Sleep(3 * time.Minute)
 				if got := testutil.ToFloat64(s.m.load); got != want {
 					t.Errorf("%s: the load is %v, want %v", name, got, want)
 				}
@@ -86,9 +86,9 @@ func TestCPUFromPrometheus(t *testing.T) {
 		cores := &fake{load: func(time.Time) float64 { return 2 }}
 		s.cpu.edges, s.cpu.query = nil, cores
 		stop := inBackground(t, s.Run)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		cores.set(func() { cores.err = errDown })
-		pass(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		stop()
 		if y := s.history.load; y[0] != 80_000 || y[len(y)-8] != 80_000 || y[len(y)-1] != 500 {
 			t.Errorf("want the CPU time of the past, retained for a while, then the connections: %v", y)

@@ -168,12 +168,12 @@ func TestWritesAreBounded(t *testing.T) {
 		}
 		stop := inBackground(t, c.Run)
 		defer stop()
-		pass(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		if _, writes := c.costs(); writes != 0 || n != 0 {
 			t.Errorf("a predictor that does not lead asked %d times and wrote %d times", n, writes)
 		}
 		leads.Store(true)
-		pass(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		if _, writes := c.costs(); writes > 20*c.cfg.Writes || writes < 60 {
 			t.Errorf("%d writes in 20 looks", writes)
 		}

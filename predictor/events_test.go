@@ -57,7 +57,7 @@ func TestAnnouncedEventIsFloor(t *testing.T) {
 					if s.published() != got {
 						t.Fatalf("published %v at %v; want %v", s.published(), since, got)
 					}
-					pass(29 * time.Second)
+					synctest.Sleep(29 * time.Second)
 				}
 			})
 		})
@@ -77,7 +77,7 @@ func TestFloorFollowsSourceClockAndPodLoad(t *testing.T) {
 		s.fleet.Close()
 		s.fleet.ready, s.fleet.overloaded = &fake{load: func(time.Time) float64 { return 8 }}, &fake{load: func(time.Time) float64 { return 1 }}
 		defer inBackground(t, s.Run)()
-		pass(time.Minute + time.Second)
+		synctest.Sleep(time.Minute + time.Second)
 		learnt := testutil.ToFloat64(s.m.perPod)
 		if pods := math.Ceil(s.published() / 2000); learnt > 1500 || pods < 36000/learnt || pods > 1.2*36000/learnt {
 			t.Errorf("%v pods, each of which carries %v, for half of 72000", pods, learnt)
@@ -95,18 +95,18 @@ func TestPlanMaxBoundsWhatIsPublished(t *testing.T) {
 		s.log = slog.New(slog.NewTextHandler(&log, nil))
 		stop := inBackground(t, s.Run)
 		defer stop()
-		pass(15*time.Minute + time.Second)
+		synctest.Sleep(15*time.Minute + time.Second)
 		if s.published() != 50000 || s.wantedLoad().capped < 22000 {
 			t.Errorf("during the event: %+v", s.wantedLoad())
 		}
-		pass(45 * time.Minute)
+		synctest.Sleep(45 * time.Minute)
 		source.set(func() { source.load = func(time.Time) float64 { return 1e12 } })
-		pass(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		if s.published() != 50000 {
 			t.Errorf("with an absurd load: %+v", s.wantedLoad())
 		}
 		source.set(func() { source.err = errDown })
-		pass(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		if s.published() > 30000 {
 			t.Errorf("the bounded load does not fade: %+v", s.wantedLoad())
 		}
@@ -194,7 +194,7 @@ func TestLogAndAgeShowProblemsOfEvents(t *testing.T) {
 			log.Reset()
 			writeFile(t, cfg.Events, text)
 			s.readEvents()
-			pass(time.Minute)
+			synctest.Sleep(time.Minute)
 			if !strings.Contains(log.String(), wantText) || s.eventsAge() != age {
 				t.Errorf("%s: the age is %v, and the log has %s", text, s.eventsAge(), &log)
 			}

@@ -34,7 +34,7 @@ func TestPartialReadingIsLowerBound(t *testing.T) {
 					{500, 2 * time.Hour, 500},
 				} {
 					source.set(func() { source.err = atLeast(c.bound) })
-					pass(c.lasts)
+					synctest.Sleep(c.lasts)
 					load, known := s.current()
 					if got := s.published(); !known || load != c.want || got < c.want || got > 2*c.want {
 						t.Errorf("%+v: load %v, known %v, published %v", c, load, known, got)
@@ -55,11 +55,11 @@ func TestPartialFirstReadingCannotScaleDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, stop := begin(t, testConfig(), &fake{err: atLeast(300), past: errNoPast})
 		defer stop()
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		if _, known := s.current(); known || s.published() < 300 {
 			t.Errorf("at first: known %v, published %v", known, s.published())
 		}
-		pass(partialRetention)
+		synctest.Sleep(partialRetention)
 		if load, known := s.current(); !known || load != 300 {
 			t.Errorf("later: load %v, known %v", load, known)
 		}

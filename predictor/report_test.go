@@ -18,7 +18,7 @@ func TestReportContinuesHistoryWithForecast(t *testing.T) {
 		cfg := testConfig()
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
-		pass(3 * cfg.Step)
+		synctest.Sleep(3 * cfg.Step)
 		w := httptest.NewRecorder()
 		s.report.handler(s, func() bool { return true }, watch.New(nil))(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, outlook.Path, nil))
 		var o outlook.Outlook

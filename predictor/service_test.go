@@ -106,7 +106,7 @@ func begin(t *testing.T, cfg Config, source demand.Source) (*service, func()) {
 	t.Helper()
 	s := serviceOf(t, cfg, source)
 	stop := inBackground(t, s.Run)
-	pass(time.Second) // changes of the test fall between the ticks, when nothing reads the source
+	synctest.Sleep(time.Second) // changes of the test fall between the ticks, when nothing reads the source
 	return s, stop
 }
 
@@ -130,12 +130,6 @@ func writeFile(t *testing.T, path, text string) {
 	}
 }
 
-// pass advances the time, and waits until everything that happens in it is done.
-func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 var errDown = &demand.Error{Kind: demand.Unreachable, Err: errors.New("down")}
 
 func TestForecastIsPublished(t *testing.T) {
@@ -143,7 +137,7 @@ func TestForecastIsPublished(t *testing.T) {
 		source := &fake{load: daily}
 		s, stop := begin(t, testConfig(), source)
 		defer stop()
-		pass(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		now := daily(time.Now())
 		if got := s.published(); got < now || got > 1.2*now {
 			t.Errorf("published %v at a load of %v", got, now)
@@ -168,12 +162,12 @@ func TestCurrentLoadAvailability(t *testing.T) {
 		f := &fake{load: daily}
 		s, stop := begin(t, testConfig(), f)
 		defer stop()
-		pass(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		if load, known := s.current(); !known || load < 500 {
 			t.Errorf("%v, %v", load, known)
 		}
 		f.set(func() { f.err = errDown })
-		pass(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		if load, known := s.current(); known {
 			t.Errorf("%v of five minutes ago counts as known", load)
 		}
@@ -186,7 +180,7 @@ func TestForecastOnlyTellsNothing(t *testing.T) {
 		cfg.Mode = ForecastOnly
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
-		pass(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		if wanted := s.wantedLoad().load; s.published() != 0 || wanted < 1000 {
 			t.Errorf("published %v, wanted %v", s.published(), wanted)
 		}
@@ -205,19 +199,19 @@ func TestMissingDataNeverLowersPublishedLoad(t *testing.T) {
 				cfg := testConfig()
 				s, stop := begin(t, cfg, source)
 				defer stop()
-				pass(5 * time.Minute)
+				synctest.Sleep(5 * time.Minute)
 				source.set(func() { source.err = err })
 				before := s.published()
 				slope := before / cfg.Ageing.Fade.Seconds()
 				for at := time.Duration(0); at < cfg.Ageing.Fresh+cfg.Ageing.Fade; at += 5 * time.Second {
-					pass(5 * time.Second)
+					synctest.Sleep(5 * time.Second)
 					now := s.published()
 					if at < cfg.Ageing.Fresh-time.Minute && now < before || before-now > 5*slope*1.2+1e-9 {
 						t.Fatalf("after %v: from %v to %v at once", at, before, now)
 					}
 					before = now
 				}
-				pass(time.Minute)
+				synctest.Sleep(time.Minute)
 				if now := s.published(); now != 0 {
 					t.Errorf("published %v at the end", now)
 				}
@@ -239,14 +233,14 @@ func TestMissedSamplesAreBackfilled(t *testing.T) {
 		source := &fake{load: daily}
 		s, stop := begin(t, testConfig(), source)
 		defer stop()
-		pass(3 * time.Minute)
+		synctest.Sleep(3 * time.Minute)
 		source.set(func() { source.err = errDown })
-		pass(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		if age := s.age(); age < 9*60 {
 			t.Errorf("the newest sample is %v s old", age)
 		}
 		source.set(func() { source.err = nil })
-		pass(3 * time.Minute)
+		synctest.Sleep(3 * time.Minute)
 		for i, y := range s.history.load {
 			if at := s.history.begin().Add(time.Duration(i) * time.Minute); y != daily(at) {
 				t.Fatalf("%v: %v; want %v", at, y, daily(at))
@@ -301,12 +295,12 @@ func TestServiceStartsWithoutHistory(t *testing.T) {
 				source := &fake{load: daily, past: c.past, err: errDown}
 				s, stop := begin(t, testConfig(), source)
 				defer stop()
-				pass(5 * time.Minute)
+				synctest.Sleep(5 * time.Minute)
 				if s.published() != 0 || !math.IsInf(s.age(), 1) {
 					t.Errorf("published %v without a history", s.published())
 				}
 				source.set(func() { source.err = nil })
-				pass(5 * time.Minute)
+				synctest.Sleep(5 * time.Minute)
 				if got, now := s.published(), daily(time.Now()); got < now {
 					t.Errorf("published %v at a load of %v", got, now)
 				}
@@ -314,7 +308,7 @@ func TestServiceStartsWithoutHistory(t *testing.T) {
 					t.Errorf("%v fits; want %v", n, c.fits)
 				}
 				source.set(func() { source.past = nil })
-				pass(5 * time.Minute)
+				synctest.Sleep(5 * time.Minute)
 				if want := name == "Prometheus is down"; (s.history.samples() > 4000) != want {
 					t.Errorf("%d samples; the history was to come later: %v", s.history.samples(), want)
 				}
@@ -331,7 +325,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 			cfg := testConfig()
 			cfg.State = path
 			s, stop := begin(t, cfg, source)
-			pass(10 * time.Minute)
+			synctest.Sleep(10 * time.Minute)
 			samples, errs = s.history.samples(), testutil.ToFloat64(s.m.errors.WithLabelValues(errorState))
 			if s.published() < 1000 {
 				t.Errorf("published %v", s.published())
@@ -393,15 +387,15 @@ func TestScheduleIsInput(t *testing.T) {
 		cfg.Events = path
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
-		pass(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		at := time.Now().Add(2 * time.Minute).UTC()
 		writeFile(t, path, "events:\n- {name: final, start: "+at.Format(time.RFC3339)+", end: "+at.Add(time.Hour).Format(time.RFC3339)+", size: 5000}\n")
-		pass(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		if got := testutil.ToFloat64(s.m.scheduled); got != 5000 {
 			t.Errorf("%v is scheduled; want 5000", got)
 		}
 		writeFile(t, path, "events: nonsense\n")
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		if got, errs := testutil.ToFloat64(s.m.scheduled), testutil.ToFloat64(s.m.errors.WithLabelValues(errorEvents)); got != 5000 || errs != 1 {
 			t.Errorf("after nonsense: %v is scheduled, %v errors", got, errs)
 		}
@@ -510,7 +504,7 @@ func TestPodCapacityIsLearnt(t *testing.T) {
 			s.fleet = f
 			stop := inBackground(t, s.Run)
 			defer stop()
-			pass(10*time.Minute + time.Second)
+			synctest.Sleep(10*time.Minute + time.Second)
 			return s, s.published()
 		}
 		never := func(time.Time) float64 { return 0 }

@@ -26,16 +26,14 @@ func TestReaderIsUniquePerWebhookAndQueue(t *testing.T) {
 		first := <-admit("a")
 		<-admit("b") // another webhook does not wait
 		waiting := admit("a")
-		time.Sleep(time.Hour) // the first reader has no events, so it keeps its place
-		synctest.Wait()
+		synctest.Sleep(time.Hour) // the first reader has no events, so it keeps its place
 		if len(waiting) > 0 {
 			t.Fatal("two readers at the same time")
 		}
 		e.setUnacked(first, true)
 		time.Sleep(takeOverAfter - time.Second)
 		e.setUnacked(first, true) // it has acknowledged some of its events
-		time.Sleep(takeOverAfter - time.Second)
-		synctest.Wait()
+		synctest.Sleep(takeOverAfter - time.Second)
 		if len(waiting) > 0 {
 			t.Fatal("a reader that acknowledges events was replaced")
 		}

@@ -179,8 +179,7 @@ func TestHangingServiceFailsAfterGracePeriod(t *testing.T) {
 			began := time.Now()
 			for failed := false; !failed && time.Since(began) < time.Minute; {
 				s.send(t.Context(), from, 10)
-				time.Sleep(100 * time.Millisecond)
-				synctest.Wait()
+				synctest.Sleep(100 * time.Millisecond)
 				s.record(func() { failed = s.outcomes[Failed] > 0 })
 			}
 			if took := time.Since(began); took < aliveFor || took > aliveFor+3*s.calls.limits.Deadline {

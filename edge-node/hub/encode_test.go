@@ -102,8 +102,7 @@ func TestBytesOfAChatMessageInACrowd(t *testing.T) {
 			user := 100_000 + i*7919%900_000
 			v.postRecord("live:4711", protocol.RecordMark{}, fmt.Sprint("u", user), fmt.Sprintf("fan_%x", user*31), string(text))
 		}
-		time.Sleep(maxWindow)
-		synctest.Wait()
+		synctest.Sleep(maxWindow)
 		t.Logf("%d bytes for each message", total/messages)
 		if total > goal*messages {
 			t.Errorf("want at most %d", goal)

@@ -74,8 +74,7 @@ func TestPushSendsOnlyLatestState(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		release()
-		time.Sleep(presenceEvery)
-		synctest.Wait()
+		synctest.Sleep(presenceEvery)
 		for _, latest := range []string{"119", "219", "319"} {
 			if len(got) > 4 || !strings.Contains(strings.Join(got, ""), latest) {
 				t.Errorf("want at most 4 pushes, one with %s: %q", latest, got)
@@ -163,8 +162,7 @@ func TestFlushesCarryReactionsToACrowd(t *testing.T) {
 		v.post("room", "goal")
 		react(777)
 		release()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		for _, text := range got {
 			if got := strings.Count(text, "goal"); got != 1 {
 				t.Fatalf("occurrences of goal: got %v, want 1", got)

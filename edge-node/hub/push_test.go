@@ -47,8 +47,7 @@ func TestPresenceIsPacedByItsCostAndValue(t *testing.T) {
 				var lastPush string
 				v.seat("room", tc.local-1, guest{})
 				v.seat("room", 1, guest{info: browser, onWrite: func(b []byte) { lastPush = string(b) }})
-				time.Sleep(5 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(5 * time.Second)
 				v.writes.Store(0)
 
 				var count uint64
@@ -68,8 +67,7 @@ func TestPresenceIsPacedByItsCostAndValue(t *testing.T) {
 					t.Errorf("each member got %d pushes in %d s, want %d", got, seconds, tc.wantPushes)
 				}
 
-				time.Sleep(busyCountEvery)
-				synctest.Wait()
+				synctest.Sleep(busyCountEvery)
 				if !strings.Contains(lastPush, fmt.Sprint(count)) {
 					t.Errorf("the last push is %q, want the count %d", lastPush, count)
 				}

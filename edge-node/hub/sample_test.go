@@ -187,8 +187,7 @@ func (s *spectator) Send(image []byte) error {
 func (s *spectator) wantCountBetween(minimum, maximum int, seqs ...uint64) {
 	t := s.arena.t
 	t.Helper()
-	time.Sleep(sampleEvery + maxWindow)
-	synctest.Wait()
+	synctest.Sleep(sampleEvery + maxWindow)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	head := uint64(len(s.arena.log))

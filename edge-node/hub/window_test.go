@@ -65,8 +65,7 @@ func TestCrowdsGetSeveralMessagesInOneWrite(t *testing.T) {
 				time.Sleep(time.Second / time.Duration(test.rate))
 				v.post("room", "hi")
 			}
-			time.Sleep(maxWindow)
-			synctest.Wait()
+			synctest.Sleep(maxWindow)
 			if n := v.writes.Load() / int64(test.members); n < test.minimum || n > test.maximum {
 				t.Errorf("%+v: got %d writes, want %d to %d", test, n, test.minimum, test.maximum)
 			}

@@ -167,8 +167,7 @@ func startEnforcer(t testing.TB, cfg Config, w *world) *started {
 
 // settle waits until the enforcer has nothing left to do.
 func settle() {
-	time.Sleep(time.Millisecond)
-	synctest.Wait()
+	synctest.Sleep(time.Millisecond)
 }
 
 func (s *started) expect(room, text string, want filter.Action) {

@@ -116,8 +116,7 @@ func TestClientsGetMoveRequestsIfOtherEdgesMayBeServed(t *testing.T) {
 					stop()
 				}
 				for _, wait := range []time.Duration{5 * time.Second, repeatRequestAfter} {
-					time.Sleep(wait)
-					synctest.Wait()
+					synctest.Sleep(wait)
 					requested := slices.DeleteFunc(tcp.take(t), func(f *wire.ServerFrame) bool { return f.GetReconnect() == nil })
 					if len(requested) != c.want {
 						t.Fatalf("the client was asked %d times within %v, want %d", len(requested), wait, c.want)
@@ -138,8 +137,7 @@ func TestDisconnectedEdgeNamesAnotherRegionFirst(t *testing.T) {
 		s, _ := behindFake(t, core)
 		tcp, _ := enter(t, s, "ann")
 		core.Problems(1)
-		time.Sleep(LostGrace)
-		synctest.Wait()
+		synctest.Sleep(LostGrace)
 		var urls []string
 		for _, f := range tcp.take(t) {
 			urls = append(urls, f.GetReconnect().GetEndpoints()...)

@@ -66,8 +66,7 @@ func TestUnresponsiveClientClosesDespiteTraffic(t *testing.T) {
 		requested := 0
 		var gone time.Duration
 		for second := range 600 {
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			for _, h := range []transport.Handler{frozen, listens} {
 				h.(*Session).beat.Sent.Store(steady.Nano(time.Now())) // as the room's messages do
 			}
@@ -180,8 +179,7 @@ func TestResponseDuringTheWriteOfTheHeartbeatCounts(t *testing.T) {
 		}
 		h = s.Accept(c)
 		h.OnFrame(frame(1, "quick"))
-		time.Sleep(3*s.cfg.Heartbeat + s.cfg.HeartbeatTimeout)
-		synctest.Wait()
+		synctest.Sleep(3*s.cfg.Heartbeat + s.cfg.HeartbeatTimeout)
 		if c.closed() != 0 || beats != 3 {
 			t.Errorf("closed with %v after %d heartbeats, want it open after 3", c.closed(), beats)
 		}

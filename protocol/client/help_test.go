@@ -178,6 +178,5 @@ func wantLog(t *testing.T, s *clienttest.Server, room string, n int) {
 
 // settle waits for d, and then until all goroutines are idle.
 func settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }

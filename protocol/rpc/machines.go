@@ -27,8 +27,8 @@ func MachineJoining(nodes []*Node, m *Machine) bool {
 
 // NodeName returns the configured name of a core node. Its id ends in a dot and a number once it has lost its data.
 func NodeName(id string) string {
-	if i := strings.LastIndexByte(id, '.'); i > 0 && i+1 < len(id) && strings.Trim(id[i+1:], "0123456789") == "" {
-		return id[:i]
+	if name, number, _ := strings.CutLast(id, "."); name != "" && number != "" && strings.Trim(number, "0123456789") == "" {
+		return name
 	}
 	return id
 }

@@ -60,8 +60,8 @@ func splitURL(url string) (scheme, user, host, rest string) {
 	if end := strings.IndexAny(host, "/?#"); end >= 0 {
 		host, rest = host[:end], host[end:]
 	}
-	if at := strings.LastIndexByte(host, '@'); at >= 0 {
-		user, host = host[:at], host[at+1:]
+	if before, after, ok := strings.CutLast(host, "@"); ok {
+		user, host = before, after
 	}
 	return scheme, user, host, rest
 }

@@ -93,8 +93,7 @@ func TestOfferDropsBeyondWindow(t *testing.T) {
 		defer p.Offer(500, MaxUnanswered)()
 		after := func(d time.Duration, want int64) {
 			t.Helper()
-			time.Sleep(d)
-			synctest.Wait()
+			synctest.Sleep(d)
 			if got := p.Sent.Load(); got != want {
 				t.Errorf("sent %d, want %d", got, want)
 			}

@@ -163,9 +163,8 @@ func (c *cluster) otherNodes() (entries []object) {
 			continue
 		}
 
-		colon := strings.LastIndexByte(n.Address, ':') // spec.Parse has checked the address
-		port := n.Address[colon+1:]
-		names[port] = append(names[port], n.Address[:colon])
+		host, port, _ := strings.CutLast(n.Address, ":") // spec.Parse has checked the address
+		names[port] = append(names[port], host)
 	}
 
 	entry := func(name, port string, fields object) object {

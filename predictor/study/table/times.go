@@ -227,14 +227,14 @@ func (m *moment) readMonth(c *cursor) bool {
 // unixDate reads the year from the end of a text such as "14:00:00 UTC 2026", which the date command prints
 // after the day. It leaves the time of day and the zone in c, after a space that clock needs as a separator.
 func (m *moment) unixDate(c *cursor) bool {
-	at := strings.LastIndexByte(c.rest, ' ')
-	if at < 0 {
+	clock, last, ok := strings.CutLast(c.rest, " ")
+	if !ok {
 		return false
 	}
-	year := cursor{c.rest[at+1:]}
+	year := cursor{last}
 	var width int
 	m.year, width = year.digits()
-	c.rest = " " + strings.TrimSpace(c.rest[:at])
+	c.rest = " " + strings.TrimSpace(clock)
 	return width == 4 && year.rest == ""
 }
 

@@ -204,9 +204,9 @@ func (l roomList) grants() ([]token.Grant, error) {
 	var grants []token.Grant
 	for _, part := range l {
 		verb := part
-		if i := strings.LastIndexByte(part, '='); i >= 0 { // the last '=', because room names may contain one too
-			grants = append(grants, token.Grant{Pattern: part[:i]})
-			verb = part[i+1:]
+		if pattern, first, ok := strings.CutLast(part, "="); ok { // the last '=', because room names may contain one too
+			grants = append(grants, token.Grant{Pattern: pattern})
+			verb = first
 		}
 		if len(grants) == 0 {
 			return nil, fmt.Errorf("--room %q: write PATTERN=VERB,VERB or PATTERN=ROLE", part)

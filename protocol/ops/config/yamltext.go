@@ -100,8 +100,8 @@ func explainYAML(path string, text []byte, err error) error {
 
 // lastPart returns the end of a parser error, without the prefixes.
 func lastPart(message string) string {
-	if i := strings.LastIndex(message, ": "); i >= 0 {
-		return message[i+2:]
+	if _, last, ok := strings.CutLast(message, ": "); ok {
+		return last
 	}
 	return message
 }

@@ -46,8 +46,7 @@ func TestCollectorOutageLogsOnce(t *testing.T) {
 		put(1000)
 		time.Sleep(time.Minute)
 		put(1000)
-		time.Sleep(10 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Minute)
 		if n := strings.Count(log.String(), "\n"); n != 1 || !strings.Contains(log.String(), "connection refused") {
 			t.Errorf("the log has %d lines:\n%s", n, log.String())
 		}
@@ -57,8 +56,7 @@ func TestCollectorOutageLogsOnce(t *testing.T) {
 		}
 		back.Store(true)
 		put(5)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if arrived != 5 || strings.Count(log.String(), "\n") != 2 {
 			t.Errorf("%d of 5 arrived; the log:\n%s", arrived, log.String())
 		}

@@ -72,8 +72,7 @@ func TestLinkDrillAffectsOnlyThatLink(t *testing.T) {
 			expect("a", 0)
 			if part == rpc.PartSlow {
 				expect("123", delay)
-				time.Sleep(length - delay)
-				synctest.Wait()
+				synctest.Sleep(length - delay)
 			} else {
 				us = connect("us:1", "10.0.0.1:1") // waits for the end of the drill
 			}
@@ -100,8 +99,7 @@ func TestCloseEndsDelayedWrites(t *testing.T) {
 				}
 				failed <- err
 			}()
-			time.Sleep(closeAfter)
-			synctest.Wait()
+			synctest.Sleep(closeAfter)
 			began := time.Now()
 			if err := errors.Join(c.Close(), c.Close()); err != nil {
 				t.Error(err)
