@@ -198,7 +198,7 @@ export class Scene {
     const [canvas, c] = layer(width, height);
     const u = this.unit,
       cell = Math.max(4, 6.5 * u);
-    for (let x = 0; x < width; ) {
+    for (let x = 0; x < width;) {
       const w = Math.min(width - x, (38 + rnd() * 74) * u);
       const h = height * (0.25 + 0.4 * rnd() + (rnd() > 0.8 ? 0.28 : 0));
       const y = height - h;

@@ -140,7 +140,7 @@ class Reader {
 
 function decode(messageType: string, bytes: Uint8Array, utf8: TextDecoder): object {
   const message: Record<string, unknown> = {};
-  for (const reader = new Reader(bytes); reader.remaining; ) {
+  for (const reader = new Reader(bytes); reader.remaining;) {
     const tag = reader.varint();
     const raw = reader.field(tag % 8);
     const field = schema[messageType]![Math.floor(tag / 8)];

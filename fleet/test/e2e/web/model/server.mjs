@@ -38,7 +38,7 @@ function send(url, method, token, body, attempts = 3) {
 
 /** Resolves to the answer's body, or to { refused: CODE }. It repeats a request that is refused temporarily. */
 async function call(url, method, token, body, read = json) {
-  for (const end = Date.now() + patience; ; ) {
+  for (const end = Date.now() + patience; ;) {
     const response = await send(url, method, token, body);
     if (response.statusCode === 200) return read(response);
     const answer = await json(response);
