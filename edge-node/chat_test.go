@@ -164,7 +164,7 @@ func TestFeaturesFollowTheLevel(t *testing.T) {
 	early := dial(t, e, "tcp")
 
 	// The edge may learn the level only after the client has connected.
-	needsNoLevel := []string{protocol.FeatureHistoryUser}
+	needsNoLevel := []string{protocol.FeatureHistoryUser, protocol.FeatureOtherUser}
 	if listed := early.call(connect("anonymous:ann")).GetConnected().GetFeatures(); !slices.Equal(listed, needsNoLevel) {
 		early.wait("fewer features", func(f *wire.ServerFrame) bool { return slices.Equal(f.GetFeatures().GetFeatures(), needsNoLevel) })
 	}

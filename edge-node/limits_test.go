@@ -119,7 +119,13 @@ func TestTokenEndsUnlessRefreshed(t *testing.T) {
 	otherUser := kept.call(refresh(sign("ben", time.Hour)))
 	refused(t, otherUser, protocol.TokenInvalid)
 	if got, want := otherUser.GetError().GetMessage(), "the new token is for another user"; !strings.HasPrefix(got, want) {
-		t.Errorf("got %q, want it to begin with %q, which clients look for", got, want)
+		t.Errorf("got %q, want it to begin with %q, which older SDKs look for", got, want)
+	}
+	if !otherUser.GetError().GetOtherUser() {
+		t.Errorf("got %v, want other_user", otherUser)
+	}
+	if invalid := kept.call(refresh("not a token")); invalid.GetError() == nil || invalid.GetError().GetOtherUser() {
+		t.Errorf("an invalid token got %v, want an error without other_user", invalid)
 	}
 	got := lost.closed()
 	if protocol.Code(got.GetCode()) != protocol.CloseTokenExpired || got.GetReconnect() == nil {

@@ -116,6 +116,8 @@ type Error struct {
 	Rule string
 	// Item has the earlier decision behind Decided.
 	Item *wire.ReviewItem
+	// OtherUser says that the token behind TokenInvalid is valid, but its user needs a new connection.
+	OtherUser bool
 }
 
 func (e *Error) Error() string {

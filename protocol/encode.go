@@ -119,6 +119,7 @@ func WireError(err *Error) *wire.Error {
 		Sanction:     err.Sanction,
 		Rule:         err.Rule,
 		Item:         err.Item,
+		OtherUser:    err.OtherUser,
 	}
 }
 
@@ -135,6 +136,7 @@ func FromWire(e *wire.Error) *Error {
 		Sanction:   e.GetSanction(),
 		Rule:       e.GetRule(),
 		Item:       e.GetItem(),
+		OtherUser:  e.GetOtherUser(),
 	}
 }
 

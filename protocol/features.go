@@ -15,11 +15,12 @@ const (
 	FeatureMutePurge   = "mute_purge"   // Moderate.purge with a mute
 	FeatureHistoryUser = "history_user" // History.user
 	FeatureKeepLonger  = "keep_longer"  // the actions MuteAtLeast and BanAtLeast. Release 0.5.0 has them, but does not list this
+	FeatureOtherUser   = "other_user"   // Error.other_user
 )
 
 // Features lists the additions that this version understands.
 func Features() []string {
-	return []string{FeatureReplyTo, FeatureClear, FeatureClearHides, FeatureMutePurge, FeatureHistoryUser, FeatureKeepLonger}
+	return []string{FeatureReplyTo, FeatureClear, FeatureClearHides, FeatureMutePurge, FeatureHistoryUser, FeatureKeepLonger, FeatureOtherUser}
 }
 
 // FeatureOf returns the addition that a command needs, or "".

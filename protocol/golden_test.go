@@ -151,6 +151,7 @@ func goldenFrames() []golden {
 			Rights: &wire.Rights{Role: protocol.RoleMember, Can: []string{protocol.CanPublish, protocol.CanReact, protocol.CanHistory}}, Messages: []*wire.Message{hello},
 		}}})},
 		{"server_error_sanction", server(6, &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: protocol.WireError(&protocol.Error{Code: protocol.Muted, Message: "you are muted in this room", RetryAfter: 600_000, Sanction: mute})}})},
+		{"server_error_other_user", server(7, &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: protocol.WireError(&protocol.Error{Code: protocol.TokenInvalid, Message: "connect again instead", OtherUser: true})}})},
 		{"server_heartbeat", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: &wire.Heartbeat{IntervalMs: 25_000}}})},
 		{"server_heartbeat_adaptive", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: &wire.Heartbeat{IntervalMs: 424_000, Seq: 17, WatchdogMs: 434_000, Memory: memory}}})},
 		{"server_heartbeat_policy", server(12, &wire.ServerFrame{Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: &wire.HeartbeatPolicy{IntervalMs: 424_000, TimeoutMs: 10_000, WatchdogMs: 434_000, Memory: memory, Server: "3w5e11264sgsf", TrialMs: 600_000}}})},

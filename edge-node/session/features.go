@@ -19,6 +19,9 @@ var featureRules = map[string]func(*rpc.ControlState) bool{
 
 	protocol.FeatureClearHides: func(state *rpc.ControlState) bool { return state.GetLevel() >= addition.LevelFloor },
 
+	// The edge alone answers a refresh.
+	protocol.FeatureOtherUser: func(*rpc.ControlState) bool { return true },
+
 	// A read needs no level, only core nodes of the release that brought replies.
 	protocol.FeatureHistoryUser: func(state *rpc.ControlState) bool {
 		isOlder := func(n *rpc.Node) bool { return !n.GetRemoved() && n.GetLevel() < rpc.LevelReplies }

@@ -191,8 +191,10 @@ func (s *Session) refresh(id uint64, c *wire.Refresh) {
 	}
 	s.mu.Unlock()
 	if !sameUser {
-		// Clients recognise this refusal by the first words of the message, so they are part of the protocol.
-		s.refuse(id, protocol.Errorf(protocol.TokenInvalid, "the new token is for another user, or its issuer has another prefix; connect again instead"))
+		// The SDKs of release 0.5.0 recognise this refusal by the first words of the message, so those must stay.
+		refusal := protocol.Errorf(protocol.TokenInvalid, "the new token is for another user, or its issuer has another prefix; connect again instead")
+		refusal.OtherUser = true
+		s.refuse(id, refusal)
 		return
 	}
 

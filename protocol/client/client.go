@@ -94,6 +94,7 @@ type Client struct {
 	reconnectsAtTakeOver uint64 // the value of reconnects when the current or last connection took over
 
 	unusedToken string // another user's token that a refresh has brought, until the next attempt takes it
+	tryingToken bool   // that token is the only reason to replace current
 
 	routes           routes
 	retry            backoff

@@ -224,6 +224,7 @@ func (c *Client) dialLocked(endpoint string, roundOver bool, limit int) {
 // adoptLocked starts to use a new connection: immediately if there is no other, or else
 // when all rooms have been joined on it.
 func (c *Client) adoptLocked(conn *connection) {
+	c.tryingToken = false
 	c.startLocked(conn)
 	c.startHeartbeatLocked(conn)
 	c.resume = conn.info.resume
@@ -296,6 +297,7 @@ func (c *Client) moveLocked(conn *connection, hint *wire.Reconnect) {
 		conn.moveRequest = hint
 		return
 	}
+	c.tryingToken = false
 	if c.hedging && !c.dialing {
 		c.dialAt = time.Time{} // the server's endpoints are better
 	}
@@ -407,6 +409,7 @@ func (c *Client) lostLocked(conn *connection) {
 	case c.current:
 		c.current = nil
 		c.unusedToken = ""
+		c.tryingToken = false
 		c.renewAt = time.Time{}
 		c.homeAt = time.Time{}
 		c.unsendLocked(conn)
@@ -441,6 +444,11 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 		permanent := !code.Reconnect() || code < 200
 		tryAnotherEdge := code >= 4100 && code < 4200
 		switch {
+		case c.tryingToken && code >= protocol.CloseTokenExpired: // the old token still holds
+			c.tryingToken = false
+			c.tryingSince = time.Time{}
+			c.retryRenewLocked(err)
+			return
 		case permanent && c.current == nil:
 			c.failLocked(closed.Err)
 			return

@@ -2,7 +2,7 @@ package client
 
 import (
 	"errors"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -11,9 +11,6 @@ import (
 
 // renewRetry is the backoff before a failed token refresh is retried.
 const renewRetry = 5 * time.Second
-
-// otherUser is how an edge's refusal of refresh begins if the token has another user.
-const otherUser = "the new token is for another user"
 
 // Reconnect drops the connection, as a broken network would, and opens a new one with a new
 // token. Call it when the token has other rights or another user. Publishes and calls that
@@ -114,10 +111,11 @@ func (c *Client) renew(conn *connection) {
 	}
 
 	// Another user needs a new connection. This one stays in use until then.
-	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.TokenInvalid && strings.HasPrefix(e.Message, otherUser) {
+	if conn.mayBeOtherUser(err) {
 		c.unusedToken = token
 		c.hedging = false
 		if !c.replacingLocked() {
+			c.tryingToken = true
 			c.routes.prefer(conn.endpoint)
 			c.dialAt = time.Now()
 			c.wake()
@@ -126,9 +124,7 @@ func (c *Client) renew(conn *connection) {
 	}
 
 	if err != nil {
-		c.log.Warn("token refresh failed; retrying", "error", err)
-		c.renewAt = time.Now().Add(renewRetry)
-		c.wake()
+		c.retryRenewLocked(err)
 		return
 	}
 
@@ -138,4 +134,20 @@ func (c *Client) renew(conn *connection) {
 	}
 	c.scheduleRenewLocked()
 	c.rejoinAllLocked()
+}
+
+func (c *Client) retryRenewLocked(err error) {
+	c.log.Warn("token refresh failed; retrying", "error", err)
+	c.renewAt = time.Now().Add(renewRetry)
+	c.wake()
+}
+
+// mayBeOtherUser reports whether a refresh may have failed only because the token has another user. An older edge does not
+// say, so only a new connection can tell. Caller holds Client.mu.
+func (conn *connection) mayBeOtherUser(err error) bool {
+	refusal, ok := errors.AsType[*protocol.Error](err)
+	if !ok || refusal.Code != protocol.TokenInvalid {
+		return false
+	}
+	return refusal.OtherUser || !slices.Contains(conn.features, protocol.FeatureOtherUser)
 }

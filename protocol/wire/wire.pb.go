@@ -857,6 +857,7 @@ type Error struct {
 	Sanction      *Sanction              `protobuf:"bytes,10,opt,name=sanction,proto3" json:"sanction,omitempty"`                               // muted, banned: its end and its reason
 	Rule          string                 `protobuf:"bytes,11,opt,name=rule,proto3" json:"rule,omitempty"`                                       // blocked, held: the spam rule that the message broke; empty: a word list or the external check
 	Item          *ReviewItem            `protobuf:"bytes,12,opt,name=item,proto3" json:"item,omitempty"`                                       // decided: the item, with the decision that was made first
+	OtherUser     bool                   `protobuf:"varint,13,opt,name=other_user,json=otherUser,proto3" json:"other_user,omitempty"`           // token_invalid: the token is valid, but its user needs a new connection
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -973,6 +974,13 @@ func (x *Error) GetItem() *ReviewItem {
 		return x.Item
 	}
 	return nil
+}
+
+func (x *Error) GetOtherUser() bool {
+	if x != nil {
+		return x.OtherUser
+	}
+	return false
 }
 
 // Connect must be the first frame of a connection.
@@ -1303,7 +1311,7 @@ type Connected struct {
 	TimeMs    int64                  `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`         // the server's clock, Unix milliseconds
 	CutOff    bool                   `protobuf:"varint,12,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`         // core does not serve this edge, and may serve others
 	// The additions to the protocol that work now, and that an older server may ignore:
-	// "reply_to", "clear", "clear_hides", "mute_purge", "history_user" and "keep_longer".
+	// "reply_to", "clear", "clear_hides", "mute_purge", "history_user", "keep_longer" and "other_user".
 	Features      []string `protobuf:"bytes,13,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5466,7 +5474,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\tsanctions\x18\x1b \x01(\v2\x19.barrage.v1.SanctionsPageH\x00R\tsanctions\x12,\n" +
 	"\x06denied\x18\x1c \x01(\v2\x12.barrage.v1.DeniedH\x00R\x06denied\x122\n" +
 	"\bfeatures\x18\x1d \x01(\v2\x14.barrage.v1.FeaturesH\x00R\bfeaturesB\x06\n" +
-	"\x04bodyJ\x04\b\x17\x10\x18\"\xd1\x02\n" +
+	"\x04bodyJ\x04\b\x17\x10\x18\"\xf0\x02\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -5480,7 +5488,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\bsanction\x18\n" +
 	" \x01(\v2\x14.barrage.v1.SanctionR\bsanction\x12\x12\n" +
 	"\x04rule\x18\v \x01(\tR\x04rule\x12*\n" +
-	"\x04item\x18\f \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\"\xdb\x01\n" +
+	"\x04item\x18\f \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12\x1d\n" +
+	"\n" +
+	"other_user\x18\r \x01(\bR\totherUser\"\xdb\x01\n" +
 	"\aConnect\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x18\n" +

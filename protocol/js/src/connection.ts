@@ -4,7 +4,7 @@ import { Calls } from "./calls.js";
 import { type Due, now, Ticker } from "./clock.js";
 import { debugLog, describeState, type Log } from "./debug.js";
 import { Dialer } from "./dialer.js";
-import { type BarrageError, edgeAsksToMove, needsNewToken, refusal, temporary, warn } from "./errors.js";
+import { type BarrageError, edgeAsksToMove, needsNewToken, refusal, rulesOutToken, temporary, warn } from "./errors.js";
 import { optionalWebSocket } from "./globals.js";
 import { Heartbeat } from "./heartbeat.js";
 import type { Link, OpenRoom } from "./link.js";
@@ -209,7 +209,7 @@ export class Connection implements Link {
     } else if (frame.features) {
       this.changeFeatures(session, frame.features.features ?? []);
     } else if (frame.reconnect) {
-      session.leaving = true;
+      session.leaving = "asked";
       this.failed(session, edgeAsksToMove(), frame.reconnect);
     } else if (!roomPush) {
       this.heartbeat.listen(session, frame);
@@ -283,6 +283,14 @@ export class Connection implements Link {
 
   /** After a session or an attempt has failed, plans the next attempt or gives up. */
   private failed(session: Session, error: BarrageError, hint?: Frame["reconnect"]): void {
+    // The token of a renewal was of no use on a new connection either, so the client stays.
+    if (this.session?.leaving === "token" && rulesOutToken(error)) {
+      this.session.leaving = undefined;
+      this.dialer.endAttempts();
+      this.tokens.retryRenewal(error);
+      return this.tick();
+    }
+
     const delay = this.dialer.failed(session, error, !!this.session, hint);
     this.tokens.drop();
     this.tokens.refused ||= needsNewToken(error);

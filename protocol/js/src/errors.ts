@@ -160,5 +160,8 @@ export function refusal({ code: status = 0, name, message, sanction, item, ...mo
 export const edgeAsksToMove = () =>
   refusal({ code: firstCloseCode, message: "The edge asked its clients to reconnect elsewhere" });
 
+/** Whether the server has closed the connection in a way that rules out the same token. */
+export const rulesOutToken = ({ status = 0 }: BarrageError) => status >= firstTokenCode;
+
 /** Whether the server has closed the connection because it wants a new token. */
 export const needsNewToken = ({ status = 0 }: BarrageError) => status >= firstTokenCode && status < firstFinalClose;

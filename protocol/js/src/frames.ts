@@ -65,6 +65,7 @@ export interface Error {
   sanction?: Sanction;
   rule?: string;
   item?: ReviewItem;
+  other_user?: boolean;
 }
 
 export interface Connect {

@@ -53,8 +53,8 @@ export class Session {
   receivedAt = now();
   /** The state of the stall detector's ping; reset by any frame from the edge. */
   stall?: "pinged" | "timedOut";
-  /** The client needs another session: the server has asked it to move, or its new token is for another user. */
-  leaving = false;
+  /** Why the client needs another session: the server has asked it to move, or its new token may be for another user. */
+  leaving?: "asked" | "token";
   /** When the session ended; 0 while it is open. */
   endedAt = 0;
   /** Keyed by room name. */

@@ -1,6 +1,6 @@
 // Fetches the user's token from the application, and renews it before it expires.
 import { after, backOff, between, type Due, never, now } from "./clock.js";
-import { BarrageError, temporary } from "./errors.js";
+import { BarrageError, numberOf, temporary } from "./errors.js";
 import { globals } from "./globals.js";
 import type { Frame } from "./read.js";
 import type { Session } from "./session.js";
@@ -10,8 +10,10 @@ import type { ClientOptions } from "./types.js";
 /** The part of a token's remaining lifetime after which it is renewed. It is random, so that a crowd does not renew all at once. */
 const renewAfter = () => between(0.65, 0.8);
 
-/** How an edge's refusal of `refresh` begins if the token has another user. */
-const otherUser = "the new token is for another user";
+/** Whether a refresh may have failed only because the token has another user. An older edge does not say. */
+function mayBeOtherUser({ hello }: Session, { error }: Frame): boolean {
+  return error?.code === numberOf("token_invalid") && (!!error.otherUser || !hello?.features?.includes("other_user"));
+}
 
 function tokenError(thrown: unknown): BarrageError {
   const { name, message = `${thrown}` } = (thrown ?? {}) as Partial<Error>;
@@ -71,16 +73,25 @@ export class Tokens {
   /** Sends a new token on the session. Resolves to whether the edge took it. Rejects if the application has no more tokens. */
   async renew(session: Session): Promise<boolean> {
     this.renewAt = never;
-    let token: string | undefined;
     try {
-      token = await new Promise<string>((resolve, reject) => {
+      const token = await new Promise<string>((resolve, reject) => {
         this.renewal = { call: this.get(), deadline: now() + tokenTimeout, reject };
         this.renewal.call.then(resolve, reject);
       });
       const reply = await new Promise<Frame | undefined>((resolve, reject) =>
-        session.send({ refresh: { token } }, (error, reply) => (error ? reject(error) : resolve(reply))),
+        session.send({ refresh: { token } }, (error, reply) =>
+          error && reply && !mayBeOtherUser(session, reply) ? reject(error) : resolve(reply),
+        ),
       );
       if (!reply) return false; // the next connection has its own token
+
+      // Another user needs a new connection. This one stays in use until then.
+      if (reply.error) {
+        if (session.endedAt) return false;
+        this.unused = token;
+        session.leaving ??= "token";
+        return false;
+      }
 
       const { expires = never } = reply.refreshed ?? {};
       // A token that expires no later than the previous one may come from the application's cache.
@@ -93,18 +104,16 @@ export class Tokens {
       if (session.endedAt) return false;
       if (error.code === "token_refused") throw error;
 
-      // That user needs a new connection. This one stays in use until then.
-      if (error.code === "token_invalid" && error.message.startsWith(otherUser)) {
-        this.unused = token;
-        session.leaving = true;
-        return false;
-      }
-
-      this.refused = !!error.status; // only errors from the server have a status
-      this.renewAt = after(backOff(minRenewalBackoff, maxRenewalBackoff, this.failedRenewals));
-      this.failedRenewals++;
+      this.retryRenewal(error);
       return false;
     }
+  }
+
+  /** Renews again after a backoff. The current token still holds. */
+  retryRenewal(error: BarrageError): void {
+    this.refused = !!error.status; // only errors from the server have a status
+    this.renewAt = after(backOff(minRenewalBackoff, maxRenewalBackoff, this.failedRenewals));
+    this.failedRenewals++;
   }
 
   /** Fails a renewal whose token function hangs, so that it is retried. This has no effect if the function has returned. */

@@ -65,6 +65,7 @@ export const schema: Record<string, Record<number, Field>> = {
     10: ["sanction", "Sanction"],
     11: ["rule", "string"],
     12: ["item", "ReviewItem"],
+    13: ["other_user", "bool"],
   },
   Connect: {
     1: ["token", "string"],

@@ -34,7 +34,7 @@ class Connection {
   /// Sends the missing joins: on the session, or behind an attempt's `connect`.
   final void Function([Session?]) joinAll;
   late final Tokens _tokens = Tokens(_tokenCallback,
-      onRefreshed: joinAll, onOtherUser: () => _move(0), onRefused: close);
+      onRefreshed: joinAll, onOtherUser: _tryToken, onRefused: close);
   late final heartbeat = Heartbeat(Probe(_opener, _tokens));
   late final Dialer _dialer = Dialer(_endpoints, _tokens, _open, _report);
   late final StallDetector _stall =
@@ -49,6 +49,9 @@ class Connection {
   var _resume = '';
   var _stalled = false;
   var _mustMove = false;
+
+  /// Set while the token of a refresh is the only reason to move.
+  void Function()? _retryRefresh;
 
   /// Whether one of this client's own attempts may have replaced [session].
   var _contested = false;
@@ -111,6 +114,11 @@ class Connection {
     _mustMove = true;
   }
 
+  void _tryToken(void Function() retry) {
+    if (!_mustMove) _retryRefresh = retry;
+    _move(0);
+  }
+
   Session _open(Uri endpoint, String token) {
     final attempt = Session(endpoint, onFrame: _onFrame, onEnd: _onEnd);
     var saidBackground = false;
@@ -171,6 +179,7 @@ class Connection {
     if (old == null) return null;
     session = null;
     _stalled = _mustMove = false;
+    _retryRefresh = null;
     if (now() - old.startedAt >= _stableAfter) _dialer.failures = 0;
     _dialer.resetSearch();
     _stall.stop();
@@ -189,6 +198,7 @@ class Connection {
       _endpoints
         ..tryLast(from.endpoint)
         ..prefer(redirect.endpoints);
+      _retryRefresh = null;
       _move(redirect.delay ?? 0);
     }
     onFrame(frame);
@@ -210,6 +220,15 @@ class Connection {
     final range = error.status ~/ 100;
     final replacedItself = error.code == ErrorCode.replaced && _contested;
     if (range == 43 && session == null && !replacedItself) return close(error);
+
+    // The token of a refresh was refused again, but the old one still holds.
+    if (_retryRefresh case final retry? when range >= 42) {
+      _retryRefresh = null;
+      _mustMove = false;
+      retry();
+      if (!_stalled) return _dialer.stop();
+    }
+
     final onlyNeedsToken = range == 42;
     final brokeOnce = wasCurrent && ended.broke && _dialer.failures == 0;
     if (!onlyNeedsToken && !brokeOnce) {

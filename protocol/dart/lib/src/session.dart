@@ -171,7 +171,7 @@ class Session {
       hello = {...hello, 'features': push.list<String>('features')};
     }
     final id = frame.integer('id');
-    if (frame.parse('error', BarrageException.fromJson) case final error?) {
+    if (frame.parse('error', _readError) case final error?) {
       _calls.remove(id)?.onError?.call(error);
     } else {
       // If the reply is invalid, the call stays and fails with the session.
@@ -181,6 +181,15 @@ class Session {
     if (!ended) onFrame(this, frame);
     if (_retiring && !awaitsReply) drop();
   }
+}
+
+BarrageException _readError(Json json) => json.flag('other_user')
+    ? OtherUser.fromJson(json)
+    : BarrageException.fromJson(json);
+
+/// The refusal of a `refresh` whose token is valid, but for another user.
+final class OtherUser extends BarrageException {
+  OtherUser.fromJson(super.json) : super.fromJson();
 }
 
 /// The server's request to connect elsewhere.

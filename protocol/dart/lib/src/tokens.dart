@@ -12,9 +12,6 @@ typedef TokenCallback = FutureOr<String> Function();
 
 const _callbackTimeout = Duration(seconds: 15);
 
-/// How an edge's refusal of `refresh` begins if the token has another user.
-const _otherUser = 'the new token is for another user';
-
 /// Gets a token for each connection, and refreshes it before it expires.
 class Tokens {
   Tokens(this._callback,
@@ -25,8 +22,9 @@ class Tokens {
   final TokenCallback? _callback;
   final void Function() onRefreshed;
 
-  /// A refresh has brought another user's token, which needs a new connection.
-  final void Function() onOtherUser;
+  /// A refresh has brought a token that may be another user's, which needs a
+  /// new connection. If that is refused too, `retry` refreshes again later.
+  final void Function(void Function() retry) onOtherUser;
   final void Function(TokenRefused) onRefused;
   final _alarm = Alarm();
 
@@ -87,11 +85,13 @@ class Tokens {
         _schedule(session, checked(frame['refreshed'], 'refreshed'));
         onRefreshed();
       }, onError: (error) {
-        final isOtherUser = error.code == ErrorCode.tokenInvalid &&
-            error.message.startsWith(_otherUser);
-        if (!isOtherUser || session != _session) return failed(error);
+        // An older edge does not say whether the token has another user.
+        final mayBeOtherUser = error is OtherUser ||
+            (error.code == ErrorCode.tokenInvalid &&
+                session.lacks('other_user') != null);
+        if (!mayBeOtherUser || session != _session) return failed(error);
         _unused = token;
-        onOtherUser();
+        onOtherUser(() => failed(error));
       });
     } on BarrageException catch (error) {
       failed(error);

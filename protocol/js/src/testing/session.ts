@@ -278,7 +278,7 @@ class EdgeSession implements Session, Peer {
         expires_ms: claims.expires ?? 0,
         endpoints: [...(settings.endpoints ?? [])].filter((e) => e !== href),
         resume: session,
-        features: ["reply_to", "clear", "clear_hides", "mute_purge", "history_user", "keep_longer"],
+        features: ["reply_to", "clear", "clear_hides", "mute_purge", "history_user", "keep_longer", "other_user"],
         time_ms: Date.now(),
       },
     };
@@ -306,7 +306,7 @@ class EdgeSession implements Session, Peer {
     const claims = this.verify(token);
     if ("close" in claims) return refusal("token_invalid", claims.close.message ?? "");
     if (claims.user !== this.user?.id)
-      return refusal("token_invalid", "the new token is for another user; connect again instead");
+      return refusal("token_invalid", "the new token is for another user; connect again instead", { other_user: true });
 
     this.token = token;
     const hasOtherRights = `${claims.tags}` !== `${this.user.tags}` || claims.readOnly !== this.user.readOnly;
