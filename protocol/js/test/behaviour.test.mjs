@@ -1,6 +1,8 @@
 // Checks the SDK against the same lines as those in other languages: protocol/testdata/behaviour.
+import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, test } from "node:test";
+import { MinimalClient, NaiveClient } from "./behaviour-apps/minimal.ts";
 import { Player } from "./behaviour-player.mjs";
 
 const folder = new URL("../../testdata/behaviour/", import.meta.url);
@@ -58,4 +60,17 @@ describe("the SDK", () => {
   for (const vector of vectors) {
     if (!vector.needs.some((feature) => lacks.includes(feature))) test(vector.test, () => play(vector));
   }
+});
+
+describe("a client without optional features", () => {
+  for (const vector of vectors) {
+    if (vector.needs.length === 0) test(vector.test, () => play(vector, MinimalClient));
+  }
+});
+
+test("a client that keeps purged messages fails every vector of a purge", async () => {
+  const purges = vectors.filter(({ rule, needs }) => needs.length === 0 && [rule].flat().some((name) => /^purge/.test(name)));
+  assert.notEqual(purges.length, 0);
+
+  for (const vector of purges) await assert.rejects(play(vector, NaiveClient), /the application shows/, vector.test);
 });
