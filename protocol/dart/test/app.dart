@@ -7,6 +7,7 @@ import 'expect.dart';
 /// it is told in the terms of `sees` lines.
 class App {
   App(this.client, this._see) {
+    client.ignoredChanges.listen((_) => rooms.keys.forEach(_removeHidden));
     client.states.listen((state) {
       if (state is Connected) _user = state.user;
       if (state is Closed) _see('closed', {'code': state.error.code.wireName});
@@ -32,6 +33,14 @@ class App {
         rooms[line['room']]!.leave();
       case 'react':
         rooms[line['room']]!.react(line.string('kind')).ignore();
+      case 'report':
+        rooms[line['room']]!
+            .report(line.integer('seq'), reason: line.string('reason'))
+            .ignore();
+      case 'ignore':
+        client.ignore(line.string('user'));
+      case 'unignore':
+        client.unignore(line.string('user'));
       case 'background':
         client.foreground = !line.flag('on');
       case 'reconnect':
@@ -113,6 +122,7 @@ class App {
           'sanction': _sanction(error.sanction)
         });
       case StateEvent(:final state):
+        _removeHidden(room);
         _see('rules', {
           'user': _user,
           'slow_mode_ms': state.slowMode.inMilliseconds,
@@ -128,6 +138,9 @@ class App {
         break;
     }
   }
+
+  void _removeHidden(String room) =>
+      screens[room]!.removeWhere(rooms[room]!.hides);
 
   Json _sanction(Sanction? s) => {
         'action': s?.action,

@@ -9,7 +9,7 @@ import 'virtual_time.dart';
 
 /// The optional features of docs/reference/client-authors.md that this SDK
 /// does not have.
-const _lacks = {'staying_out', 'keeping_position', 'old_rights', 'reports'};
+const _lacks = {'staying_out', 'keeping_position', 'old_rights'};
 
 final _folder = protocolFolder.resolve('testdata/behaviour/');
 final _parts = _read(File.fromUri(_folder.resolve('parts.jsonl')), 'part');

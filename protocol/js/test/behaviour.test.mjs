@@ -54,7 +54,7 @@ async function play(vector, App) {
 }
 
 /** The optional features of docs/reference/client-authors.md that this SDK does not have. */
-const lacks = ["trials", "staying_out", "keeping_position", "reports"];
+const lacks = ["trials", "staying_out", "keeping_position"];
 
 describe("the SDK", () => {
   for (const vector of vectors) {

@@ -23,6 +23,12 @@ export class SdkApp implements App {
     else if (app === "publish") this.publish(action);
     else if (app === "leave") this.room(room).leave();
     else if (app === "react") react(this.room(room), action.kind);
+    else if (app === "report")
+      this.room(room)
+        .report(action.seq, action.reason)
+        .catch(() => {});
+    else if (app === "ignore") this.client.ignore(action.user);
+    else if (app === "unignore") this.client.unignore(action.user);
     else if (app === "reconnect") this.client.reconnect();
     else if (app === "background") this.client.background(action.on);
     else throw Error(`an application does not know how to ${app}`);
