@@ -43,16 +43,17 @@ type line struct {
 	Shows []uint64 `json:"shows"`
 	Epoch string   `json:"epoch"`
 
-	Dial    any            `json:"dial"`
-	Refused bool           `json:"refused"`
-	Client  map[string]any `json:"client"`
-	Reply   map[string]any `json:"reply"`
-	Server  map[string]any `json:"server"`
-	And     map[string]any `json:"and"`
-	Cut     bool           `json:"cut"`
-	Down    *bool          `json:"down"`
-	Closes  bool           `json:"closes"`
-	Wait    int            `json:"wait"`
+	Dial     any            `json:"dial"`
+	Refused  bool           `json:"refused"`
+	Client   map[string]any `json:"client"`
+	Reply    map[string]any `json:"reply"`
+	Server   map[string]any `json:"server"`
+	And      map[string]any `json:"and"`
+	Cut      bool           `json:"cut"`
+	Down     *bool          `json:"down"`
+	Attempts []int          `json:"attempts"`
+	Closes   bool           `json:"closes"`
+	Wait     int            `json:"wait"`
 
 	As        string `json:"as"`
 	To        string `json:"to"`

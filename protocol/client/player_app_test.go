@@ -265,6 +265,7 @@ func (p *player) Dial(ctx context.Context, endpoint string) (client.Conn, error)
 	d.cond.L = &p.mu
 	p.mu.Lock()
 	if p.down {
+		p.attempts++
 		p.mu.Unlock()
 		return nil, errors.New("connection refused")
 	}

@@ -26,12 +26,13 @@ type player struct {
 
 	changed chan struct{} // receives a value when something has happened
 
-	mu     sync.Mutex // guards everything below
-	down   bool
-	dials  []*dialled
-	frames []*frame // frames that no line has matched yet
-	seen   []*seenThing
-	faults []string
+	mu       sync.Mutex // guards everything below
+	down     bool
+	attempts int // while down
+	dials    []*dialled
+	frames   []*frame // frames that no line has matched yet
+	seen     []*seenThing
+	faults   []string
 }
 
 // A frame is a frame that the client has sent.
@@ -91,9 +92,7 @@ func (p *player) line(l line) {
 	case l.Cut:
 		p.on(l).end()
 	case l.Down != nil:
-		p.mu.Lock()
-		p.down = *l.Down
-		p.mu.Unlock()
+		p.setDown(l)
 	case l.Closes:
 		on := p.on(l)
 		p.await(low, high, "the client closes the connection", func() (time.Time, bool) {
@@ -111,6 +110,17 @@ func (p *player) line(l line) {
 	default:
 		p.t.Fatalf("%s: unknown kind of line: %v", p.at, l.all)
 	}
+}
+
+func (p *player) setDown(l line) {
+	p.t.Helper()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l.Attempts != nil && (p.attempts < l.Attempts[0] || p.attempts > l.Attempts[1]) {
+		p.t.Fatalf("%s: the client made %d attempts, want %v", p.at, p.attempts, l.Attempts)
+	}
+	p.down = *l.Down
+	p.attempts = 0
 }
 
 // await waits until find returns when something happened, and checks that time. find runs

@@ -47,6 +47,9 @@ class Player {
   /// The sockets whose `connect` was answered with `connected`.
   final _welcomed = <FakeSocket>{};
   var _down = false;
+
+  /// The attempts to connect while the server is down.
+  var _attempts = 0;
   Exception? tokenError;
 
   void play(Json line) {
@@ -71,7 +74,12 @@ class Player {
       case {'cut': _}:
         socket().cut();
       case {'down': final bool down}:
+        final attempts = line['attempts'];
+        if (attempts != null && !_matches(_attempts, attempts)) {
+          fail('the client made $_attempts attempts');
+        }
         _down = down;
+        _attempts = 0;
       case {'closes': _}:
         _take(line, 'closes', {}, socket: socket());
       case {'sees': final String what}:
@@ -126,6 +134,7 @@ class Player {
   FakeSocket _dial(Uri url) {
     final socket =
         FakeSocket(_onFrame, (socket) => _record('closes', {}, socket));
+    if (_down) _attempts++;
     _down ? socket.refuse() : _record('dial', {'url': '$url'}, socket);
     return socket;
   }

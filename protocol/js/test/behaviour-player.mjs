@@ -9,6 +9,7 @@ export class Player {
   clock = new Clock();
   base = this.clock.now; // when the line before was done
   down = false;
+  attempts = 0; // while down
   sockets = []; // that were opened
   dials = []; // that no line has answered
   frames = []; // that no line has taken, as the three below
@@ -54,7 +55,7 @@ export class Player {
     else if (reply) this.answer(line.to ? this.named.get(line.to) : this.last, reply, line);
     else if (server) this.on(line).say(server, line);
     else if (cut) this.on(line).finish(1006);
-    else if (down !== undefined) this.down = down;
+    else if (down !== undefined) this.setDown(line);
     else if (closes) {
       const socket = this.on(line);
       await this.until(low, high, "the client closes the connection", () => take(this.closed, (c) => c.socket === socket)?.at);
@@ -83,6 +84,13 @@ export class Player {
       if (!more) throw Error(`${this.at}: not within ${low} to ${high} ms: ${what}${this.left()}`);
       more = await this.clock.step(this.base + high);
     }
+  }
+
+  setDown({ down, attempts }) {
+    const wrong = attempts && this.compare(attempts, this.attempts, "the number of attempts");
+    if (wrong) throw Error(`${this.at}: ${wrong}`);
+    this.down = down;
+    this.attempts = 0;
   }
 
   checkScreen({ shows, room, epoch }) {
@@ -229,8 +237,10 @@ class Socket {
 
   constructor(player, url) {
     Object.assign(this, { player, url, at: player.clock.now });
-    if (player.down) Promise.resolve().then(() => this.finish(1006));
-    else player.dials.push(this);
+    if (player.down) {
+      player.attempts++;
+      Promise.resolve().then(() => this.finish(1006));
+    } else player.dials.push(this);
   }
 
   accept() {
