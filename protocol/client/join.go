@@ -97,8 +97,11 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 	r.tries = 0
 	r.rejoinRefusals = 0
 
+	// If the room has lost its newest messages, it gives their seqs to others, and no retraction reaches the lost ones.
+	lostNewest := r.hasPosition && !awaited.namedPosition && joined.GetEpoch() == r.pos.Epoch && joined.GetHead() < r.pos.Seq
+
 	state := r.joinedStateLocked(conn, joined)
-	state.Reset = r.viewer.enter(state)
+	state.Reset = r.viewer.enter(state) || lostNewest
 	gap, hasGap := r.beginLocked(joined, awaited.namedPosition)
 	if hasGap {
 		state.Missed = gap.Count()

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -156,6 +157,7 @@ func (a *application) join(ctx context.Context, l line) {
 	lost := func(err error, s client.Sanction) {
 		a.see("lost", map[string]any{"room": l.Room, "code": codeOf(err), "sanction": sanctionOf(s)})
 	}
+	user := "" // of the latest state
 	recent, _ := l.all["recent"].(float64)
 	rate, chosen := l.all["deliver_rate"].(float64)
 	r, err := a.c.Join(ctx, l.Room, client.JoinOptions{Recent: int(recent), Samples: !chosen, DeliverRate: uint32(rate), Rejoin: a.rejoin}, client.Events{
@@ -178,8 +180,11 @@ func (a *application) join(ctx context.Context, l line) {
 		OnState: func(s client.RoomState) {
 			if s.Reset {
 				a.discard(l.Room)
+			}
+			if s.Reset && s.User != user {
 				a.see("reset", map[string]any{"room": l.Room})
 			}
+			user = cmp.Or(s.User, user) // it is empty while disconnected
 			if s.Err != nil {
 				lost(s.Err, s.Sanction)
 				return

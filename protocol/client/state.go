@@ -21,7 +21,7 @@ type RoomState struct {
 	SlowMode  time.Duration // minimum time between a user's messages
 	MaxBytes  uint32        // maximum message size
 	// Reset is set in the first state of another User, who may not see what was shown to the previous one: discard
-	// that. It is not set if both may only read.
+	// that. It is not set if both may only read. It is also set if the room has lost messages that were delivered.
 	Reset    bool
 	User     string      // who the client is
 	Role     string      // see protocol.Roles; protocol.RoleMuted exactly while a mute is in force
