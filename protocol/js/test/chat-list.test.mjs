@@ -1,6 +1,7 @@
 // Which lines the element's list shows and announces, in a small DOM. What needs a layout or a pointer is in fleet/test/e2e.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { createClient } from "@barrage-im/client";
 import { createServer } from "@barrage-im/client/testing";
 import { document, endpoint, mount, page, parts, pressEnter, textOf, type, until } from "./chat-page.mjs";
 
@@ -77,6 +78,53 @@ test("an ignored user is neither listed, quoted nor announced, unless the viewer
 
   room.role("ada", "moderator");
   await until(() => textOf(chat, "text").includes("the spoiler"));
+});
+
+test("ignoring a user removes their lines and paid messages, but not the pin", async (t) => {
+  const room = serve(t);
+  room.configure({ pinned: room.publish("the rules", "eve") });
+  room.publishAsBackEnd({ text: "a gift", kind: "highlight" }, "eve");
+  const chat = await mount();
+  await until(() => textOf(chat, "ticker").includes("a gift"));
+
+  chat.ignored = ["eve"];
+
+  await until(() => textOf(chat, "message") === "" && textOf(chat, "ticker") === "");
+  assert.match(textOf(chat, "pinned"), /the rules/);
+});
+
+test("the fetched quote of an ignored user is not called deleted, and returns with the user", async (t) => {
+  const room = serve(t);
+  room.publish({ text: "no way", replyTo: room.publish("the spoiler", "eve") }, "bob");
+  const chat = await mount({ ignored: ["eve"] });
+  await until(() => parts(chat, "reply")[0]?.localName === "button");
+
+  parts(chat, "reply")[0].click();
+  await until(() => parts(chat, "reply")[0].localName === "div");
+  assert.equal(textOf(chat, "reply"), "Replying to an earlier message");
+
+  chat.ignored = [];
+  await until(() => textOf(chat, "reply").includes("the spoiler"));
+});
+
+test("the element keeps the ignored users of the site's client, and adds to them", async (t) => {
+  const room = serve(t);
+  for (const user of ["eve", "bob"]) room.publish(`from ${user}`, user);
+  const client = createClient({ endpoints: endpoint, token: "ada", ignored: ["eve"] });
+  t.after(() => client.close());
+  const chat = await mount({ client });
+  const changes = [];
+  chat.addEventListener("ignore", ({ detail }) => changes.push(detail));
+  await until(() => textOf(chat, "text") === "from bob");
+
+  parts(chat, "message")[0].click();
+  buttonOf(chat, "Ignore").click();
+  await until(() => textOf(chat, "text") === "");
+  assert.deepEqual(changes, [{ user: "bob", isIgnored: true, ignored: ["eve", "bob"] }]);
+
+  client.setIgnored([]);
+  chat.theme = "dark"; // an update must not bring the earlier list back
+  await until(() => textOf(chat, "text") === "from eve,from bob");
 });
 
 test("a screen reader hears each message of a quiet room", async (t) => {

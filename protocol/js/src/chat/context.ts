@@ -22,9 +22,7 @@ export interface Site {
   links?: string;
   /** Milliseconds after which a line leaves an overlay. */
   fade?: number;
-  /** The users whose messages the viewer does not want to see. */
-  ignored: ReadonlySet<string>;
-  /** Changes `ignored`, and tells the site. */
+  /** Changes the client's list of ignored users, and tells the site. */
   setIgnored(user: string, isIgnored: boolean): void;
 }
 

@@ -21,6 +21,9 @@ export class Danmaku {
     watchOwnMessages(room, this.fly);
     room.on("replay", this.fly);
     room.on("retract", (seq) => this.layer?.remove(seq));
+    room.on("hide", (seqs) => {
+      for (const seq of seqs) this.layer?.remove(seq);
+    });
     room.on("purge", ({ user }) => user === "*" && this.layer?.clear());
     room.on("reset", () => this.layer?.clear());
   }

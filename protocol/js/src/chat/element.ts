@@ -54,7 +54,10 @@ export class BarrageChat extends Base {
   declare links?: string;
   /** Seconds after which a line leaves an overlay. */
   declare fade?: string | number;
-  /** The ids of the users whom the viewer ignores. The event `ignore` reports the viewer's changes. It may be an attribute. */
+  /**
+   * The ids of the users whom the viewer ignores. The event `ignore` reports the viewer's changes. It may be an attribute. If it is
+   * set, it replaces the list of `client`.
+   */
   declare ignored?: readonly string[];
   /** The site's own client, instead of `endpoint` and a token. The element never closes it. */
   declare client?: Client;
@@ -74,7 +77,6 @@ export class BarrageChat extends Base {
   private readonly site: Site = {
     emotes: {},
     badges: {},
-    ignored: new Set(),
     setIgnored: (user, isIgnored) => this.setIgnored(user, isIgnored),
   };
   private readonly siteEvents = new SiteEvents((event) => this.report("siteevent", event));
@@ -213,6 +215,7 @@ export class BarrageChat extends Base {
 
     const { room } = this;
     const client = room ? this.currentClient() : undefined;
+    if (this.ownsIgnored) client?.setIgnored(this.validIgnored());
     this.siteEvents.set(client, wordsOf(this.events));
     if (!room || !client) {
       this.closeView();
@@ -245,14 +248,13 @@ export class BarrageChat extends Base {
 
     const emotes = { ...this.fetched.emotes, ...this.emotes };
     const badges = { ...this.badges };
-    const ignored = this.validIgnored();
     const fade = this.validFade();
-    const source = JSON.stringify([emotes, badges, links, ignored, fade]);
+    const source = JSON.stringify([emotes, badges, links, fade]);
     const looksDifferent = source !== this.siteSource || renderMessage !== site.renderMessage;
 
     this.siteSource = source;
     site.signInUrl = this.signInUrl;
-    if (looksDifferent) Object.assign(site, { emotes, badges, renderMessage, links, fade, ignored: new Set(ignored) });
+    if (looksDifferent) Object.assign(site, { emotes, badges, renderMessage, links, fade });
     return looksDifferent;
   }
 
@@ -262,6 +264,11 @@ export class BarrageChat extends Base {
     if (Number.isFinite(seconds) && seconds >= 0) return seconds * second || undefined;
     warnOnce(`fade must be a number of seconds, not "${this.fade}"`);
     return undefined;
+  }
+
+  /** A site with its own client may keep the list there, and leave the property unset. */
+  private get ownsIgnored(): boolean {
+    return !this.client || this.ignored !== undefined;
   }
 
   private validIgnored(): readonly string[] {
@@ -274,9 +281,14 @@ export class BarrageChat extends Base {
   }
 
   private setIgnored(user: string, isIgnored: boolean): void {
-    const others = this.validIgnored().filter((other) => other !== user);
-    const ignored = isIgnored ? [...others, user] : others;
-    this.ignored = ignored;
+    const client = this.shown?.client;
+    if (!client) return;
+
+    if (isIgnored) client.ignore(user);
+    else client.unignore(user);
+
+    const { ignored } = client;
+    if (this.ownsIgnored) this.ignored = ignored;
     this.report("ignore", { user, isIgnored, ignored } satisfies IgnoreChange);
   }
 

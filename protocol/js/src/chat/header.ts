@@ -4,7 +4,7 @@ import { Announcements } from "./announcements.js";
 import { Banner } from "./banner.js";
 import { button, create, iconButton, setText } from "./dom.js";
 import { openFlyingSettings } from "./flying-settings.js";
-import { drawArrival } from "./line.js";
+import { contentOf, entryOf } from "./line.js";
 import { PaidTicker } from "./paid.js";
 import type { Desk } from "./panel.js";
 import { openReview } from "./review.js";
@@ -93,9 +93,10 @@ export class Header {
     const id = `${message?.epoch} ${message?.seq}`;
     this.pinned.conceal((shown) => shown !== id);
 
+    // An ignored user's message stays, because a moderator has chosen it.
     // Moderators must be able to remove a pin that the site hides.
     const own = message?.sender === room.state.user;
-    const drawn = message && drawArrival(this.desk, { ...message, epoch: message.epoch ?? "", value: undefined, own });
+    const drawn = message && contentOf(this.desk, entryOf({ ...message, epoch: message.epoch ?? "", value: undefined, own }));
     if (!message || (!drawn && !moderates)) return this.pinned.show([]);
 
     // A long message scrolls, which a keyboard can do only with the focus.

@@ -43,7 +43,7 @@ export class Highlights {
 
   private open(): void {
     const { desk } = this;
-    const { room, site, strings, panel } = desk;
+    const { client, room, strings, panel } = desk;
     const cleanups = [room.on("reset", () => panel.close())];
     this.button.classList.remove("unread");
 
@@ -58,7 +58,7 @@ export class Highlights {
       return [card];
     });
 
-    const ignoredButton = site.ignored.size > 0 && button(strings.ignoredUsers, () => openIgnored(desk));
+    const ignoredButton = client.ignored.length > 0 && button(strings.ignoredUsers, () => openIgnored(desk));
     const note = cards.length === 0 && create("p", { class: "note" }, strings.noMessages);
     panel.open({ title: strings.highlights, content: [ignoredButton, ...cards, note], isTall: true, cleanups });
   }

@@ -1,6 +1,7 @@
-// Ignoring a user: their messages are hidden from this viewer only. `isShown` does the hiding.
+// Ignoring a user: their messages are hidden from this viewer only. The SDK decides what is hidden.
 import type { MessageCopy } from "../index.js";
 import { personCard } from "./cards.js";
+import type { Context } from "./context.js";
 import type { Desk } from "./panel.js";
 import { nameOf } from "./people.js";
 import { tryStorage } from "./storage.js";
@@ -12,6 +13,11 @@ const maxStoredNames = 200;
 
 function storedNames(): [user: string, name: string][] {
   return tryStorage(() => [...new Map<string, string>(JSON.parse(localStorage.getItem(storageKey) ?? "[]"))]) ?? [];
+}
+
+/** Whether to offer it: the SDK would hide nothing from a moderator, nor the viewer's own messages. */
+export function mayIgnore({ room }: Context, { sender }: MessageCopy): boolean {
+  return !!sender && !room.state.can.moderate && sender !== room.state.user;
 }
 
 export function ignore({ site, strings, panel, notice, hold }: Desk, message: MessageCopy): void {
@@ -26,9 +32,9 @@ export function ignore({ site, strings, panel, notice, hold }: Desk, message: Me
 }
 
 export function openIgnored(desk: Desk): void {
-  const { room, site, strings, panel } = desk;
+  const { client, room, site, strings, panel } = desk;
   const names = new Map(storedNames());
-  const cards = [...site.ignored].map((user) => {
+  const cards = client.ignored.map((user) => {
     const name = names.get(user) ?? nameOf(room, user);
     return personCard(desk, { user, name }, [], () => site.setIgnored(user, false));
   });

@@ -24,6 +24,9 @@ export function drawLine(context: Context, entry: Entry, options: LineOptions): 
   const { strings } = context;
   if (entry.gap) return create("div", { class: "gap", part: "gap", tabindex: "-1" }, strings.gap);
 
+  // A line can outlast its entry in the room's list.
+  if (context.room.hides(entry.sender)) return undefined;
+
   const shown = contentOf(context, entry);
   const content = shown === false ? drawPlaceholder(context, entry) : shown;
   if (!content) return undefined;
@@ -103,22 +106,13 @@ export function entryOf(message: Message): Entry {
 
 /** What the list shows of a message that has just arrived, if anything. */
 export function drawArrival(context: Context, message: Message): Child {
-  return contentOf(context, entryOf(message));
+  return context.room.hides(message.sender) ? undefined : contentOf(context, entryOf(message));
 }
 
 /** Whether the list shows the message's content. What the site or the viewer hides there must not appear anywhere else. */
 export function isShown(context: Context, message: Message): boolean {
   if (context.site.renderMessage) return !!drawArrival(context, message);
-  return !isIgnored(context, message) && (!!message.gone || hasText(message));
-}
-
-/** Moderators must see everybody, and everybody must see moderators. */
-export function mayIgnore({ room }: Context, { sender, moderator }: Message): boolean {
-  return !room.state.can.moderate && !moderator && sender !== room.state.user;
-}
-
-function isIgnored(context: Context, message: Message): boolean {
-  return context.site.ignored.has(message.sender) && mayIgnore(context, message);
+  return !context.room.hides(message.sender) && (!!message.gone || hasText(message));
 }
 
 /** A message without text is the site's own data, such as a vote. A paid one is shown all the same. */
@@ -127,9 +121,7 @@ function hasText(message: Message): boolean {
 }
 
 /** Returns undefined if the message is hidden on purpose, and false if it only has nothing to show. */
-function contentOf(context: Context, entry: Entry): Child {
-  if (isIgnored(context, entry)) return undefined;
-
+export function contentOf(context: Context, entry: Entry): Child {
   const content = drawMessage(context, entry);
   if (entry.gone) return content;
 

@@ -25,6 +25,7 @@ export class Quotes {
     });
     room.on("retract", (seq) => this.remove(() => this.remember(seq, "deleted")));
     room.on("purge", ({ user, seq }) => this.remove(() => this.purge(user, seq)));
+    room.on("hide", () => this.remove(() => this.forgetTombstones()));
     room.on("reset", () => this.remove(() => this.remembered.clear()));
     room.on("gap", ({ reason }) => {
       // A gap may hide retractions, but a sample does not.
@@ -73,6 +74,11 @@ export class Quotes {
     }
   }
 
+  /** The message of a user who is no longer ignored can be found again. */
+  private forgetTombstones(): void {
+    for (const [seq, quote] of this.remembered) if (typeof quote === "object" && quote.gone) this.remembered.delete(seq);
+  }
+
   private remove(removal: () => void): void {
     this.removals++;
     removal();
@@ -81,5 +87,6 @@ export class Quotes {
 }
 
 function quoteOf(message: Message): Quote {
+  if (message.gone === "ignored") return message;
   return message.gone || message.retracts ? "deleted" : message;
 }

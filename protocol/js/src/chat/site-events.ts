@@ -49,6 +49,9 @@ export class SiteEvents implements EventFeed {
 
     room.on("message", (message) => this.take(name, message));
     room.on("retract", (seq) => this.forget(name, seq));
+    room.on("hide", (seqs) => {
+      for (const seq of seqs) this.forget(name, seq);
+    });
     room.on("reset", () => {
       this.forget(name);
       takeListed();

@@ -23,7 +23,7 @@ import { Video } from "./video.js";
 export interface View {
   readonly elements: readonly HTMLElement[];
   readonly video: Video;
-  /** Shows the current state. With `redraw`, the site has changed how messages look. */
+  /** Shows the current state. With `redraw`, messages look different, or others are hidden. */
   update(redraw?: boolean): void;
   /** The element has moved in the document, which resets its scroll position. */
   moved(): void;
@@ -171,7 +171,7 @@ export function overlayView(context: Context): View {
 }
 
 /** Leaving the room removes the room's listeners, but not the client's. */
-function watchState({ room, client }: Context, update: () => void): Off {
+function watchState({ room, client }: Context, update: (redraw?: boolean) => void): Off {
   let reported = room.state.error;
   room.on("state", ({ phase, error }) => {
     // Viewers get a plain sentence, but the site's developer needs the cause. A client that stops reports that itself.
@@ -180,5 +180,6 @@ function watchState({ room, client }: Context, update: () => void): Off {
     reported = error;
     update();
   });
+  room.on("hide", () => update(true));
   return client.on("state", () => update());
 }
