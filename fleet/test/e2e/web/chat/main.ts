@@ -12,6 +12,7 @@ import { launchBrowser } from "./browser.js";
 import { busy } from "./busy.js";
 import { moderating } from "./moderating.js";
 import { pages } from "./pages.js";
+import { phone } from "./phone.js";
 import { reading } from "./reading.js";
 import { scrolling } from "./scrolling.js";
 import { Server } from "./server.js";
@@ -34,6 +35,7 @@ const scenarios = Object.entries({
   ...states,
   ...video,
   ...pages,
+  ...(browserName === "chromium" && phone),
 }).filter(([name]) => only.test(name));
 assert.ok(scenarios.length > 0, `no scenario matches ${only}`);
 

@@ -21,7 +21,7 @@ h1 { position: absolute; top: -9em }
 video { display: block; width: 100%; aspect-ratio: 16 / 9; background: #000 }
 barrage-chat { flex: 1; height: auto; min-height: 0 }`;
 
-const watchdog = `window.complaints = [];
+export const watchdog = `window.complaints = [];
 addEventListener("securitypolicyviolation", (event) => complaints.push(event.violatedDirective + " forbids " + event.blockedURI));
 addEventListener("error", (event) => complaints.push(event.message));
 addEventListener("unhandledrejection", (event) => complaints.push(String(event.reason)));`;
@@ -34,8 +34,13 @@ export class Site {
   emoteCodes = [":wave:", "Kappa"];
   /** Scripts by their path. With /sdk/chat.js among them, the page loads the element from here instead of from the edge. */
   scripts: Record<string, string> = {};
+  /** Whole pages by their path. They may have inline scripts and styles, so they get no policy. */
+  readonly pages: Record<string, string> = {};
 
   private readonly http = createServer(async (request, response) => {
+    const page = this.pages[new URL(request.url ?? "/", this.url).pathname];
+    if (page) return response.writeHead(200, { "Content-Type": "text/html" }).end(page);
+
     const [status, type, body] = await this.route(request);
     response.writeHead(status, { "Content-Type": type, "Content-Security-Policy": this.policy, "Cache-Control": "no-store" });
     response.end(body);

@@ -109,6 +109,11 @@ export class Viewer {
     await this.page.mouse.move(0, 0);
   }
 
+  async tap(name: string | RegExp): Promise<void> {
+    const { x, y } = await this.locate(name);
+    await this.page.touchscreen.tap(x, y);
+  }
+
   async doubleClick(name: string): Promise<void> {
     const { x, y } = await this.locate(name);
     await this.page.mouse.click(x, y, { count: 2 });
@@ -213,12 +218,17 @@ export class Viewer {
   async inspect(state: string): Promise<void> {
     await this.page.mouse.move(0, 0);
     if (!(await this.page.evaluate(() => "axe" in window))) await this.page.evaluate(axe.source);
-    assert.deepEqual(await this.page.evaluate(overflowing), [], `${state}: these reach beyond the screen`);
+    assert.deepEqual(await this.overflowing(), [], `${state}: these reach beyond the screen`);
 
     for (const theme of ["light", "dark"] as const) {
       assert.deepEqual(await this.page.evaluate(violations, theme), [], `${state}, ${theme}: axe-core has findings`);
       await this.photograph(`${state}-${theme}`);
     }
+  }
+
+  /** The parts and controls that reach beyond the screen's right edge, or the page if it scrolls sideways. */
+  overflowing(): Promise<string[]> {
+    return this.page.evaluate(overflowing);
   }
 
   async photograph(name: string): Promise<void> {
