@@ -25,9 +25,9 @@ GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
 VULNCHECK  := $(TOOLS)/govulncheck@v1.11.0
 export GOTESTSUM
 
-# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS, Dart, Gitea, Consul and Compose into TOOLS.
+# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS, Dart, Kotlin, Gradle, Gitea, Consul and Compose into TOOLS.
 # It puts Node there only if yours is missing or too old, so that folder comes first.
-export PATH := $(CURDIR)/$(TOOLS)/node/bin:$(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/gitea/bin:$(CURDIR)/$(TOOLS)/consul/bin:$(CURDIR)/$(TOOLS)/compose/bin
+export PATH := $(CURDIR)/$(TOOLS)/node/bin:$(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin:$(CURDIR)/$(TOOLS)/kotlin/libexec/kotlin/bin:$(CURDIR)/$(TOOLS)/gradle/bin:$(CURDIR)/$(TOOLS)/gitea/bin:$(CURDIR)/$(TOOLS)/consul/bin:$(CURDIR)/$(TOOLS)/compose/bin
 
 ##@ Every day
 .PHONY: run test test-kubernetes test-failed check lint gen help
@@ -63,10 +63,10 @@ help: ## print this list
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' Makefile
 
 ##@ More tests (PKG=./core/... and TESTS=TestA,TestB limit one tier)
-.PHONY: test-all test-slow test-long test-race test-upgrade test-dart
+.PHONY: test-all test-slow test-long test-race test-upgrade test-dart test-kotlin
 
-test-all: ## what CI runs: lint, each test of the tiers from quick to upgrade once, Dart, and three seeds of test-faults
-	@.ci/steps .test-unraced lint .test-rest test-long test-upgrade test-dart .faults
+test-all: ## what CI runs: lint, each test of the tiers from quick to upgrade once, Dart, Kotlin, and three seeds of test-faults
+	@.ci/steps .test-unraced lint .test-rest test-long test-upgrade test-dart test-kotlin .faults
 
 test-slow: RACE ?= auto
 test-slow: .race-system .all-tools ## tests that take seconds, or need root or more programs; RACE=off omits the race detector
@@ -84,6 +84,12 @@ test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under loa
 test-dart: export DASH__SUPPRESS_ANALYTICS := true
 test-dart: .dart-system ## the Dart SDK: formatter, analyzer, and the shared vectors
 	cd protocol/dart && dart pub get --offline && dart format --output=none --set-exit-if-changed . && dart analyze --fatal-infos && dart run test/all.dart
+
+# The launcher in ktlint's package works only in an activated conda environment.
+test-kotlin: KTLINT = $(or $(shell command -v ktlint),java -jar ../../$(TOOLS)/ktlint/libexec/ktlint/ktlint-cli-all.jar)
+test-kotlin: .kotlin-system .ktlint-system ## the Kotlin SDK: linter, compiler, the shared vectors, and its API; FIX=1 formats
+	cd protocol/kotlin && $(KTLINT) $(if $(FIX),--format) --relative 'src/**/*.kt' 'test/**/*.kt'
+	cd protocol/kotlin && classpath=$$(./build.sh tests) && java -cp "$$classpath" im.barrage.test.MainKt "$(TESTS)"
 
 ##@ Longer proofs
 .PHONY: test-faults test-hosts test-model test-restless test-shop test-rollouts test-sidecars test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench bench-chat
@@ -198,7 +204,7 @@ test-mesh: .helm-system test-sidecars bin/barrage-lab ## test-sidecars, an edge 
 	go test -C $(LAB)/mesh -count=1 -v -timeout 10m .
 
 ##@ Installing and releasing
-.PHONY: install image docker release
+.PHONY: install image docker maven release
 
 PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
 IMAGE  ?= barrage
@@ -213,7 +219,11 @@ image: ## build the container image into OUT; PUSH=1 IMAGE=registry/barrage TAG=
 docker: ## build the image for this machine, and load it into Docker or Podman
 	go run ./fleet/image --image "$(IMAGE)" --tag "$(TAG)" --platforms "linux/$$(go env GOARCH)" --load
 
-release: ## build the archives, image, chart and npm package of VERSION into bin/release
+maven: .kotlin-system ## build the Kotlin SDK into the Maven repository bin/barrage-maven, as VERSION (0.0.0)
+	@protocol/kotlin/build.sh maven "$(or $(VERSION),0.0.0)" bin/barrage-maven
+	@echo "bin/barrage-maven has im.barrage:barrage-client:$(or $(VERSION),0.0.0)"
+
+release: .kotlin-system ## build the archives, image, chart, npm package and Maven repository of VERSION into bin/release
 	@go run ./fleet/release --version "$(VERSION)" --out bin/release --platforms "$(PLATFORMS)"
 
 # Steps of the targets above.
@@ -284,7 +294,7 @@ endif
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
 
 # What the targets need. The programs are phony, because go build knows when they are up to date.
-SYSTEM       := .test-system .all-system .faults-system .hosts-system .lint-system .race-system .helm-system .consul-system .dart-system .lab-system
+SYSTEM       := .test-system .all-system .faults-system .hosts-system .lint-system .race-system .helm-system .consul-system .dart-system .kotlin-system .ktlint-system .lab-system
 NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
 APP_MODULES  := $(APPS)/node_modules/.package-lock.json
 .PHONY: $(SYSTEM) .npm .npm-apps .test-build .all-tools bin/barrage bin/barrage-dev bin/barrage-lab bin/barrage-suite

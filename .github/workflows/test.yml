@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [.test-unraced, lint, .test-rest, test-long, test-upgrade, test-dart, .faults]
+        target: [.test-unraced, lint, .test-rest, test-long, test-upgrade, test-dart, test-kotlin, .faults]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     # In CI a skipped test is a failure. So the tests get Debian's packages, and root

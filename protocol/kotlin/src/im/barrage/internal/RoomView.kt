@@ -1,0 +1,155 @@
+package im.barrage.internal
+
+import im.barrage.BarrageException
+import im.barrage.GapReason
+import im.barrage.Message
+import im.barrage.Right
+import im.barrage.RoomEvent
+import im.barrage.RoomState
+
+/** Applies what a room sends to each of its screens. It decides what this user may see. */
+internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listener {
+    val screens = mutableListOf<Screen>()
+    var reader = Reader(this)
+        private set
+    var viewer = Viewer()
+        private set
+    var rights = Rights()
+        private set
+
+    /** The oldest seq that history had at the last join. It may be too low, but never too high. */
+    var firstKept = 0L
+        private set
+
+    private var rules = RoomRules(Json(), "")
+    private var reviewCount = 0
+    private var members = 0
+    private var reactions = emptyMap<String, Long>()
+    private var reactionsEpoch = ""
+    private var hasShadows = false
+
+    /** Adds a screen, which begins with what the others already have. The edge sends the recent messages only once. */
+    fun add(screen: Screen) {
+        val position = reader.seq
+        val longest = screens.maxByOrNull { it.list.messages.size }
+        if (longest != null && position != null) {
+            screen.list.copy(longest.list, screen.recent, position)
+            screen.position = position
+        }
+        screens += screen
+    }
+
+    fun state(isJoined: Boolean, error: BarrageException?) = RoomState(isJoined, error, rules, rights, members, reactions, reviewCount)
+
+    fun joined(user: String, reply: Json) {
+        val newRights = reply.child("rights")?.let(::Rights)
+        viewer.user = user
+        viewer.sawRights(newRights)
+
+        setRules(reply.child("state") ?: Json(), newRights ?: Rights(reply.string("role")), reply.string("epoch"))
+        members = reply.int("members")
+        firstKept = reply.long("first")
+        reader.joined(reply)
+    }
+
+    fun receive(type: String, push: Json) {
+        when (type) {
+            "batch" -> reader.batch(push)
+            "gap" -> reader.gap(push)
+            "presence" -> members = push.int("members")
+            "reactions" -> setReactions(push)
+            "denied" -> emit(RoomEvent.Denied(push.string("key"), push.string("reason")))
+            "room" -> setRules(push, rightsOf(push), reader.epoch)
+        }
+    }
+
+    /** Forgets the position. If [isUserChanged], it also forgets all that the previous user has seen. */
+    fun reset(isUserChanged: Boolean) {
+        reader = Reader(this)
+        if (isUserChanged) {
+            viewer = Viewer()
+            rights = Rights()
+            rules = RoomRules(Json(), "")
+            reviewCount = 0
+        }
+
+        onStart(0)
+        emit(RoomEvent.Reset(isUserChanged))
+    }
+
+    fun emit(event: RoomEvent) = screens.forEach { it.emit(event) }
+
+    /** Returns a tombstone in place of a message of an ignored user (protocol section 7.7). */
+    fun filter(entry: Message): Message {
+        viewer.sawMessage(entry)
+        if (entry.isShadow) hasShadows = true
+        return if (entry.isVisible && isIgnored(entry.sender)) entry.asIgnored() else entry
+    }
+
+    /** Removes the messages of users who are now ignored. */
+    fun applyIgnored() {
+        val users = ignored().filter(::isIgnored).toSet()
+        if (users.isNotEmpty()) remove { it.sender in users }
+    }
+
+    /** Removes what only moderators may see. */
+    fun removeShadows() {
+        if (hasShadows) remove { it.isShadow }
+        hasShadows = false
+    }
+
+    override fun onEntry(entry: Message, isLive: Boolean) {
+        val isHidden = filter(entry) !== entry
+        for (screen in screens) {
+            screen.position = entry.seq
+            if (isHidden) continue
+
+            screen.list.add(entry)
+            if (entry.isVisible) screen.emit(RoomEvent.Received(entry, isLive))
+            if (entry.isRetraction) screen.emit(RoomEvent.Removed(entry, entry::removes))
+        }
+    }
+
+    // A missing message may have retracted an earlier one, so the list starts again. A sample has all retractions.
+    override fun onGap(gap: RoomEvent.Gap) {
+        if (gap.reason != GapReason.SAMPLED) {
+            onStart(0)
+            emit(RoomEvent.Reset(isUserChanged = false))
+        }
+        emit(gap)
+    }
+
+    override fun onStart(seq: Long) = screens.forEach { screen ->
+        screen.list.restart(seq)
+        screen.position = seq - 1
+    }
+
+    private fun isIgnored(user: String): Boolean = user in ignored() && user != viewer.user && Right.MODERATE !in rights.can
+
+    private fun remove(isRemoved: (Message) -> Boolean) = screens.forEach { screen ->
+        screen.list.removeIf(isRemoved)
+        screen.emit(RoomEvent.Removed(null, isRemoved))
+    }
+
+    /** Returns null if the push leaves the rights as they are. Old edges send only a role. */
+    private fun rightsOf(push: Json): Rights? =
+        push.child("rights")?.let(::Rights)?.also(viewer::sawRights) ?: rights.copy(role = push.string("role")).takeIf { "role" in push }
+
+    private fun setRules(json: Json, newRights: Rights?, epoch: String) {
+        rules = RoomRules(json, epoch)
+        if (newRights == null) return
+
+        val wasModerator = Right.MODERATE in rights.can
+        rights = newRights
+        reviewCount = json.child("review")?.int("waiting") ?: 0
+        if (rights.role == "member") removeShadows()
+        if (wasModerator && Right.MODERATE !in rights.can) applyIgnored()
+    }
+
+    /** Keeps the highest totals of an epoch, because an edge may be behind. */
+    private fun setReactions(push: Json) {
+        val known = if (push.string("epoch") == reactionsEpoch) reactions else emptyMap()
+        reactionsEpoch = push.string("epoch")
+        reactions = push.children("totals").associate { it.string("kind") to maxOf(it.long("total"), known[it.string("kind")] ?: 0) }
+    }
+}

@@ -1,0 +1,87 @@
+package im.barrage.internal
+
+import im.barrage.Message
+import im.barrage.RoomEvent
+import im.barrage.RoomState
+import kotlinx.coroutines.channels.Channel
+import kotlinx.coroutines.flow.Flow
+import kotlinx.coroutines.flow.MutableStateFlow
+import kotlinx.coroutines.flow.flow
+
+private const val MAX_BACKLOG = 10_000
+
+/** A message that has waited longer for its collector is about another scene of the video. */
+private const val MAX_SCENE_DELAY = 2_000L
+
+/** What one `Room` of the app sees of a [Membership]: its list, its state and its events. */
+internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wantsReactions: Boolean) {
+    private class Queued(val event: RoomEvent, val time: Long)
+
+    val list = MessageList(keep)
+    val messages = MutableStateFlow(emptyList<Message>())
+    val state = MutableStateFlow(RoomState())
+
+    /** Called when the list may lack recent messages that history has. */
+    var onIncomplete: () -> Unit = {}
+    var isLeft = false
+        private set
+
+    /** The last seq that was an event. The user's own messages may be in the list before that. */
+    var position = 0L
+
+    private val collectors = mutableSetOf<Channel<Queued>>()
+
+    /** Each collector begins with the list, so it misses nothing by starting late. */
+    val events: Flow<RoomEvent> = flow {
+        val queue = Channel<Queued>(MAX_BACKLOG)
+        try {
+            loop.call {
+                replay(queue)
+                if (isLeft) queue.close() else collectors += queue
+            }
+            for (queued in queue) emit(aged(queued))
+        } finally {
+            loop.post { collectors -= queue }
+        }
+    }
+
+    fun emit(event: RoomEvent) {
+        for (queue in collectors) {
+            // What the previous user has not seen yet is not for the next one.
+            if (event is RoomEvent.Reset && event.isUserChanged) discardAll(queue)
+            if (queue.trySend(Queued(event, loop.now)).isSuccess) continue
+
+            // The collector is too slow, so it starts again from the list, which already has this event's effect.
+            discardAll(queue)
+            queue.trySend(Queued(RoomEvent.Reset(isUserChanged = false), loop.now))
+            replay(queue)
+        }
+    }
+
+    /** Shows the app the result of a frame. */
+    fun show(roomState: RoomState) {
+        messages.value = list.messages
+        state.value = roomState
+    }
+
+    fun leave() {
+        isLeft = true
+        collectors.forEach { it.close() }
+        collectors.clear()
+    }
+
+    private fun replay(queue: Channel<Queued>) {
+        val delivered = list.messages.filter { it.seq <= position }.takeLast(MAX_BACKLOG / 2)
+        delivered.forEach { queue.trySend(Queued(RoomEvent.Received(it, isLive = false), loop.now)) }
+    }
+
+    private fun discardAll(queue: Channel<Queued>) {
+        while (queue.tryReceive().isSuccess) continue
+    }
+
+    private fun aged(queued: Queued): RoomEvent {
+        val event = queued.event
+        val isStale = loop.now - queued.time > MAX_SCENE_DELAY
+        return if (event is RoomEvent.Received && isStale) RoomEvent.Received(event.message, isLive = false) else event
+    }
+}

@@ -1,0 +1,187 @@
+package im.barrage.test
+
+import im.barrage.ErrorCode
+import im.barrage.Right
+import kotlinx.coroutines.CompletableDeferred
+import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.Job
+import kotlinx.coroutines.flow.toList
+import kotlin.test.assertEquals
+import kotlin.test.assertFalse
+import kotlin.test.assertTrue
+
+private fun page(messages: String, more: Boolean = true) = """{"reply":{"messages":{"epoch":"e","more":$more,"messages":$messages}}}"""
+
+private fun ack(seq: Int, fields: String = "") = """{"reply":{"published":{"epoch":"e",$fields"seq":$seq}}}"""
+
+/** The list, the state and the events of a room. */
+val roomTests: Tests = mapOf(
+    "a room is left when its scope is cancelled, with its last screen" to inRoom { first ->
+        val screen = Job()
+        val second = client.room("r", CoroutineScope(screen)) { recent = 1 }
+        val events = start { second.events.toList() }
+
+        // Leaving twice must not count twice.
+        first.leave()
+        first.leave()
+        push(messages(43..43))
+        script("""{"wait":1000}""")
+        assertEquals(listOf(41, 42), first.seqs)
+        assertEquals(listOf(42, 43), second.seqs)
+        assertEquals(ErrorCode.NOT_JOINED, start { first.publish("late") }.error.code)
+
+        screen.cancel()
+        script("""{"client":{"leave":{"room":"r"}}}""")
+        assertEquals(listOf("42", "43 live"), events.result.map(::wordFor))
+    },
+    "a later screen reads the recent messages that the first one lacks" to inRoom {
+        val second = client.room("r") { recent = 5 }
+        script("""{"client":{"history":{"from":40,"epoch":"e","limit":3,"reverse":true}}}""")
+        script(page(messages(38..40)))
+        assertEquals((38..42).toList(), second.seqs)
+    },
+    "awaitJoined throws a refusal, which the state has too" to scenario {
+        val room = client.room("r")
+        val joined = start { room.awaitJoined() }
+        script("""{"play":"connect"}""")
+        script("""{"client":{"join":{"recent":50}}}""")
+        script("""{"reply":{"error":{"code":121,"name":"forbidden"}}}""")
+        assertEquals(ErrorCode.FORBIDDEN, joined.error.code)
+        assertEquals(ErrorCode.FORBIDDEN, room.state.value.error?.code)
+    },
+    "the state says when the connection is gone, and keeps the rights" to inRoom { room ->
+        script("""{"cut":true}""")
+        assertFalse(room.state.value.isJoined)
+        assertTrue(Right.PUBLISH in room.state.value.can)
+
+        resume()
+        assertTrue(room.state.value.isJoined)
+    },
+    "messages without text do not displace chat" to inRoom(configure = { keep = 3 }) { room ->
+        push((43..52).joinToString(",", "[", "]") { """{"seq":$it,"kind":"score","data":"AA=="}""" })
+        assertEquals(listOf(41, 42, 50, 51, 52), room.seqs)
+
+        push(messages(53..56))
+        assertEquals(listOf(54, 55, 56), room.seqs)
+    },
+    "ignored messages do not displace chat, and are tombstones in history" to inRoom(configure = { keep = 2 }) { room ->
+        client.ignore("eve")
+        push("""[{"seq":43,"sender":"eve","text":"a"},{"seq":44,"sender":"eve","text":"b"}]""")
+        assertEquals(listOf(41, 42), room.seqs)
+
+        val history = start { room.history() }
+        script("""{"client":{"history":{"from":null,"reverse":true}}}""")
+        script(page("""[{"seq":44,"sender":"eve","text":"b"}]"""))
+        assertEquals(listOf("ignored" to ""), history.result.messages.map { it.gone to it.text })
+        assertEquals(43, history.result.next)
+    },
+    "a demoted moderator loses shadowed messages and those of ignored users" to inRoom(MODERATOR) { room ->
+        client.ignore("eve")
+        push("""[{"seq":43,"sender":"eve","text":"a"},{"seq":44,"sender":"bob","text":"b","shadow":true}]""")
+        assertEquals((41..44).toList(), room.seqs)
+
+        script("""{"server":{"room":{"room":"r","rights":$MEMBER}}}""")
+        assertEquals(listOf(41, 42), room.seqs)
+    },
+    "history refills the list after a gap, without what was retracted in it" to inRoom(configure = { recent = 2 }) { room ->
+        script("""{"server":{"gap":{"room":"r","first":43,"last":44,"reason":"slow"}}}""")
+        script("""{"client":{"history":{"from":44,"limit":2,"reverse":true}}}""")
+        script(page(messages(43..43, """{"seq":44,"retracts":42}""")))
+        assertEquals(listOf(43), room.seqs)
+    },
+    "older messages extend the list, unless they were retracted while the page was read" to inRoom(configure = { keep = 2 }) { room ->
+        val loaded = start { room.loadOlder(3) }
+        script("""{"client":{"history":{"from":40,"limit":3}}}""")
+        push("""[{"seq":43,"retracts":39}]""")
+        script(page(messages(38..40)))
+        assertEquals(listOf(38, 40, 41, 42), room.seqs)
+        assertTrue(loaded.result)
+
+        val last = start { room.loadOlder() }
+        script("""{"client":{"history":{"from":37}}}""")
+        script("""{"reply":{"error":{"code":131,"name":"trimmed"}}}""")
+        assertFalse(last.result)
+    },
+    "older messages arrive although the full list moves on" to inRoom(configure = { keep = 2 }) { room ->
+        start { room.loadOlder(2) }
+        script("""{"client":{"history":{"from":40}}}""")
+        push(messages(43..44))
+        script(page(messages(39..40)))
+        assertEquals((39..44).toList(), room.seqs)
+    },
+    "a page that was requested before a clear stays out of the list" to inRoom { room ->
+        start { room.loadOlder() }
+        script("""{"client":{"history":{}}}""")
+        push("""[{"seq":43,"retracts":43,"purge":"*","cleared":true}]""")
+        script(page(messages(39..40)))
+        assertEquals(emptyList(), room.seqs)
+    },
+    "the user's own message is listed although a sample leaves it out" to inRoom { room ->
+        start { room.publish("darn") }
+        script("""{"client":{"publish":{}}}""")
+        push(messages(44..44), """"dropped":1,""")
+        script(ack(43, """"verdict":"mask","text":"****","""))
+        assertEquals(listOf("bob m42", "Ada ****", "bob m44"), room.messages.value.drop(1).map { "${it.name} ${it.text}" })
+    },
+    "a late acknowledgement does not bring back a retracted message" to inRoom { room ->
+        start { room.publish("a") }
+        script("""{"client":{"publish":{}}}""")
+        push("""[{"seq":43,"sender":"ada","gone":"retracted"}]""")
+        script(ack(43))
+        assertEquals(listOf(41, 42), room.seqs)
+    },
+    "a message is an event once, although its acknowledgement came first" to inRoom { room ->
+        start { room.publish("a") }
+        script("""{"client":{"publish":{}}}""")
+        script(ack(43))
+        val seen = collect(room)
+        push("""[{"seq":43,"sender":"ada","text":"a"}]""")
+        assertEquals(listOf("41", "42", "43 live"), seen)
+        assertEquals(listOf(41, 42, 43), room.seqs)
+    },
+    "a slow collector starts again from the list, whose messages are not live" to inRoom(configure = { keep = 2 }) { room ->
+        val gate = CompletableDeferred<Unit>()
+        val seen = mutableListOf<String>()
+        start {
+            room.events.collect {
+                gate.await()
+                seen += wordFor(it)
+            }
+        }
+
+        push(messages(43..10_043))
+        time.pass(3_000)
+        gate.complete(Unit)
+        time.settle()
+        assertEquals(listOf("41", "Reset", "10041", "10042", "10043"), seen)
+    },
+    "a cancelled publish is not sent again" to inRoom { room ->
+        val first = start { room.publish("a") }
+        start { room.publish("b") }
+        script("""{"client":{"publish":{"text":"a"}}}""")
+        script("""{"client":{"publish":{"text":"b"}}}""")
+        script("""{"cut":true}""")
+        first.cancel()
+        resume()
+        script("""{"client":{"publish":{"text":"b","order":1}}}""")
+    },
+    "a message is not sent for the user after the next" to inRoom { room ->
+        client.reconnect()
+        val published = start { room.publish("a") }
+        client.reconnect()
+        time.settle()
+        assertEquals(ErrorCode.USER_CHANGED, published.error.code)
+    },
+    "reactions are watched after each join, and totals only grow" to inRoom(configure = { reactions = true }) { room ->
+        fun totals(count: Int) = """{"reply":{"reactions":{"room":"r","epoch":"e","totals":[{"kind":"heart","total":$count}]}}}"""
+        script("""{"client":{"watch_reactions":{"room":"r"}}}""")
+        script(totals(7))
+        script("""{"cut":true}""")
+        assertEquals(ErrorCode.UNREACHABLE, start { room.react("heart") }.error.code)
+
+        resume()
+        script("""{"client":{"watch_reactions":{"room":"r"}}}""")
+        script(totals(5))
+        assertEquals(mapOf("heart" to 7L), room.state.value.reactions)
+    },
+)
