@@ -31,6 +31,13 @@ jobs:
         with:
           node-version: 26
           package-manager-cache: false
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+      - run: sudo apt-get update && sudo apt-get install -y libokhttp-java libgoogle-gson-java
       - run: make release VERSION="${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -1,6 +1,6 @@
 // Command release writes the files of a release into a folder: archives, images, the npm
-// package, the Helm chart, the list of components, licence texts and checksums. The same
-// commit and Go version give the same bytes.
+// package, the Maven repository, the Helm chart, the list of components, licence texts and
+// checksums. The same commit and compilers give the same bytes.
 //
 //	go run ./fleet/release --version 1.2.3
 //
@@ -46,7 +46,7 @@ const (
 var (
 	validVersion = regexp.MustCompile(`^` + semver + `$`)
 	// releaseFile matches the names that this command writes, of any version.
-	releaseFile = regexp.MustCompile(`^(` + checksumsName + `|barrage-(im-client-)?` + semver + `\.tgz|barrage_` + semver +
+	releaseFile = regexp.MustCompile(`^(` + checksumsName + `|barrage-(im-client-)?` + semver + `\.tgz|barrage-im-maven-` + semver + `\.tar\.gz|barrage_` + semver +
 		`(\.spdx\.json|_licenses\.txt|_[a-z]+_[a-z0-9]+\.(tar\.gz|image\.tar)))$`)
 )
 
@@ -89,7 +89,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if _, err := earlierFiles(*out); err != nil { // report this before the compilation, which takes minutes
 		return err
 	}
-	for _, program := range []string{"git", "npm"} {
+	for _, program := range []string{"git", "npm", "kotlinc", "jar"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("a release needs the program %s; install it: %w", program, err)
 		}
@@ -156,7 +156,13 @@ func build(ctx context.Context, source, version string, platforms []v1.Platform,
 		return nil, err
 	}
 
-	// Last, because it changes the source, and Go would mark the programs as modified.
+	// Last, because they change the source, and Go would mark the programs as modified.
+	fmt.Fprintln(stderr, "compiling the Kotlin SDK")
+	files["barrage-im-maven-"+version+".tar.gz"], err = packMaven(ctx, filepath.Join(source, "protocol/kotlin"), version, programs[0].Time())
+	if err != nil {
+		return nil, err
+	}
+
 	fmt.Fprintln(stderr, "packing the JavaScript SDK")
 	files["barrage-im-client-"+version+".tgz"], err = packSDK(ctx, filepath.Join(source, "protocol/js"), version, programs[0].Time())
 	if err != nil {

@@ -36,6 +36,8 @@ func tinyRepository(t *testing.T) {
 	t.Helper()
 	need.Program(t, "git")
 	need.Program(t, "npm")
+	need.Program(t, "kotlinc")
+	need.Program(t, "jar")
 	apache, err := os.ReadFile("../../LICENSE")
 	if err != nil {
 		t.Fatal(err)
@@ -55,6 +57,7 @@ func tinyRepository(t *testing.T) {
 		"library/linked/license.go": "package linked\n",
 		"library/unlinked/LICENSE":  "Terms of an unlinked package",
 		"protocol/js/package.json":  `{"name": "@barrage-im/client", "version": "0.0.0"}`,
+		"protocol/kotlin/build.sh":  `mkdir -p "$3/im/barrage" && echo "$2" >"$3/im/barrage/version"`,
 		"protocol/js/index.js":      "export {};\n",
 	} {
 		writeFile(t, path, text)
@@ -139,8 +142,8 @@ func TestReleaseContents(t *testing.T) {
 	const prefix, forLinux = "barrage_1.2.3-rc.1", "barrage_1.2.3-rc.1_linux_" + runtime.GOARCH
 
 	want := []string{
-		"SHA256SUMS", "barrage-1.2.3-rc.1.tgz", "barrage-im-client-1.2.3-rc.1.tgz", prefix + ".spdx.json", prefix + "_darwin_arm64.tar.gz",
-		prefix + "_licenses.txt", forLinux + ".image.tar", forLinux + ".tar.gz",
+		"SHA256SUMS", "barrage-1.2.3-rc.1.tgz", "barrage-im-client-1.2.3-rc.1.tgz", "barrage-im-maven-1.2.3-rc.1.tar.gz",
+		prefix + ".spdx.json", prefix + "_darwin_arm64.tar.gz", prefix + "_licenses.txt", forLinux + ".image.tar", forLinux + ".tar.gz",
 	}
 	if got, err := earlierFiles("."); !slices.Equal(got, want) {
 		t.Fatalf("the folder contains %q, %v; want %q", got, err, want)
@@ -167,6 +170,9 @@ func TestReleaseContents(t *testing.T) {
 	}
 	if manifest := archive(t, want[2])["package/package.json"].Content; !bytes.Contains(manifest, []byte(`"1.2.3-rc.1"`)) {
 		t.Errorf("the npm package has another version: %s", manifest)
+	}
+	if version := archive(t, want[3])["barrage-maven/im/barrage/version"].Content; string(version) != "1.2.3-rc.1\n" {
+		t.Errorf("the Maven repository has the version %q", version)
 	}
 
 	for where, text := range map[string][]byte{"archive": mac["LICENSES.txt"].Content, "image": image["LICENSES.txt"], "folder": readFile(t, prefix+"_licenses.txt")} {

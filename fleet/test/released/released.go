@@ -39,6 +39,7 @@ func Check(t *testing.T, p Program, write bool) {
 		"go":            goPackages,
 		"http":          p.routes,
 		"json":          func(t *testing.T) []string { return inJSON.shapes(read(t, "json"), candidates) },
+		"kotlin":        kotlinAPI,
 		"levels":        levels,
 		"metrics":       p.metrics,
 		"output":        p.outputs,
