@@ -1,51 +1,24 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// Publishers and read-only viewers lose an edge, the leader, the other edge, and then a whole region in a drill.
+const dartDir = "../../../protocol/dart"
+
 func TestLongDartKeepsPromises(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()
-	need.Program(t, "dart")
-	c := rig.StartCluster(t, rig.ClusterOptions{Regions: []string{"eu", "us", "ap"}})
-	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 2, PerRoom: 1, Interval: time.Second, Seed: seed(t)})
-	crowd := startDartCrowd(t, l)
-	for i := range 10 {
-		crowd.join(t, fmt.Sprint("dart-", i), dartMember{room: l.Rooms[i%2], publishes: i < 6}, c.Endpoints[0], c.Endpoints[2])
-	}
-	stop := crowd.publish(t, 150*time.Millisecond)
-	crowd.progress(t)
-	for _, victim := range []*rig.Process{c.Edges[0], c.Cores[c.Leader(t)], c.Edges[1]} {
-		victim.Kill()
-		crowd.progress(t)
-		rig.Launch(t, victim)
-	}
-
-	crowd.await(t, "are in eu", func(m *dartMember) bool { return m.region == "eu" })
-	// The drill outlasts both waits below, so the clients cannot pass by waiting for its end.
-	c.MustCall(t, "start a drill", func(ctx context.Context, core rpc.OperatorClient) error {
-		res, err := core.StartDrill(ctx, &rpc.PutDrill{Drill: &rpc.Drill{Part: rpc.PartRegion, Name: "eu", ForMs: 120_000}})
-		return cmp.Or(err, res.Err())
-	})
-	crowd.await(t, "move to us", func(m *dartMember) bool { return m.region == "us" })
-	crowd.progress(t)
-	stop()
-	crowd.finish(t)
+	checkPhoneFailover(t, []string{need.Program(t, "dart"), dartDir + "/test/drivers/crowd.dart"})
 }
 
 // The guide's dependency and program work in an empty project, with the SDK from a Git repository.

@@ -5,8 +5,8 @@
 // and every line that it lists must equal the room's history.
 //
 // Each viewer is a process, called a driver, that uses an SDK as an app would. It reads commands and
-// writes events, one JSON object in each line. The drivers are app.ts, app_test.go, and
-// protocol/dart/test/drivers/restless.dart.
+// writes events, one JSON object in each line. The drivers are app.ts, app_test.go,
+// protocol/dart/test/drivers/restless.dart and protocol/kotlin/test/drivers/Restless.kt.
 package restless
 
 //tiers:norace the code under test runs in other processes

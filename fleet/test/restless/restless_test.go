@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol/testkit/kotlin"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -32,6 +33,7 @@ var sdks = []sdk{
 	{name: "javascript", build: buildJavaScript},
 	{name: "go", build: buildGo},
 	{name: "dart", build: buildDart},
+	{name: "kotlin", build: func(t *testing.T) []string { return kotlin.Driver(t, "Restless") }},
 }
 
 // TestRestlessViewer plays the seeds in BARRAGE_SEEDS with each SDK, all on one cluster.

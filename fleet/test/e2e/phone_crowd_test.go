@@ -15,21 +15,18 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
-	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-const dartDir = "../../../protocol/dart"
-
-// A dartCrowd is a process with clients on the Dart SDK. Their events go into the history of a load.
-type dartCrowd struct {
+// A phoneCrowd is a process with clients on an SDK for phones. Their events go into the history of a load.
+type phoneCrowd struct {
 	load     *rig.Load
 	commands *json.Encoder
 
 	mu      sync.Mutex // guards members and their fields
-	members map[string]*dartMember
+	members map[string]*phoneMember
 }
 
-type dartMember struct {
+type phoneMember struct {
 	room, region string
 	publishes    bool
 	sent, acked  int
@@ -37,16 +34,16 @@ type dartMember struct {
 	failure      string // of a publish
 }
 
-func startDartCrowd(t *testing.T, l *rig.Load) *dartCrowd {
+func startPhoneCrowd(t *testing.T, l *rig.Load, driver []string) *phoneCrowd {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), need.Program(t, "dart"), dartDir+"/test/drivers/crowd.dart")
+	cmd := exec.CommandContext(t.Context(), driver[0], driver[1:]...)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, proc.Child(syscall.SIGKILL)
 	in, err := cmd.StdinPipe()
 	succeed(t, err)
 	out, err := cmd.StdoutPipe()
 	succeed(t, err)
 	succeed(t, cmd.Start())
-	c := &dartCrowd{load: l, commands: json.NewEncoder(in), members: map[string]*dartMember{}}
+	c := &phoneCrowd{load: l, commands: json.NewEncoder(in), members: map[string]*phoneMember{}}
 	var reading sync.WaitGroup
 	reading.Go(func() { c.read(out) })
 	t.Cleanup(func() {
@@ -56,7 +53,7 @@ func startDartCrowd(t *testing.T, l *rig.Load) *dartCrowd {
 	return c
 }
 
-func (c *dartCrowd) read(out io.Reader) {
+func (c *phoneCrowd) read(out io.Reader) {
 	for events := json.NewDecoder(out); ; {
 		var e history.Event
 		if events.Decode(&e) != nil {
@@ -80,7 +77,7 @@ func (c *dartCrowd) read(out io.Reader) {
 }
 
 // join adds a client, and waits until it is in its room.
-func (c *dartCrowd) join(t *testing.T, name string, m dartMember, endpoints ...string) {
+func (c *phoneCrowd) join(t *testing.T, name string, m phoneMember, endpoints ...string) {
 	t.Helper()
 	token, err := c.load.Cluster.Token(name)
 	succeed(t, err)
@@ -88,11 +85,11 @@ func (c *dartCrowd) join(t *testing.T, name string, m dartMember, endpoints ...s
 	c.members[name] = &m
 	c.mu.Unlock()
 	succeed(t, c.commands.Encode(map[string]any{"client": name, "join": m.room, "token": token, "endpoints": endpoints}))
-	c.await(t, "join", func(m *dartMember) bool { return m.region != "" })
+	c.await(t, "join", func(m *phoneMember) bool { return m.region != "" })
 }
 
 // publish lets the publishers send without waiting for acknowledgements, until stop is called.
-func (c *dartCrowd) publish(t *testing.T, every time.Duration) (stop func()) {
+func (c *phoneCrowd) publish(t *testing.T, every time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var sending sync.WaitGroup
 	sending.Go(func() {
@@ -110,7 +107,7 @@ func (c *dartCrowd) publish(t *testing.T, every time.Duration) (stop func()) {
 	}
 }
 
-func (c *dartCrowd) nextMessages() (sends []history.Event) {
+func (c *phoneCrowd) nextMessages() (sends []history.Event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, m := range c.members {
@@ -123,11 +120,11 @@ func (c *dartCrowd) nextMessages() (sends []history.Event) {
 }
 
 // await waits until done is true for all clients.
-func (c *dartCrowd) await(t *testing.T, what string, done func(*dartMember) bool) {
+func (c *phoneCrowd) await(t *testing.T, what string, done func(*phoneMember) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
-	rig.Eventually(t, ctx, "the Dart clients "+what, func() error {
+	rig.Eventually(t, ctx, "the clients "+what, func() error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for name, m := range c.members {
@@ -140,25 +137,25 @@ func (c *dartCrowd) await(t *testing.T, what string, done func(*dartMember) bool
 }
 
 // progress waits until all clients have received further messages, and the publishers have stored new ones.
-func (c *dartCrowd) progress(t *testing.T) {
+func (c *phoneCrowd) progress(t *testing.T) {
 	t.Helper()
-	before := map[*dartMember]dartMember{}
+	before := map[*phoneMember]phoneMember{}
 	c.mu.Lock()
 	for _, m := range c.members {
 		before[m] = *m
 	}
 	c.mu.Unlock()
-	c.await(t, "make progress", func(m *dartMember) bool {
+	c.await(t, "make progress", func(m *phoneMember) bool {
 		return m.seq > before[m].seq+20 && (!m.publishes || m.acked > before[m].sent)
 	})
 }
 
 // finish requires that every message is stored and has reached every client, and runs the checker.
-func (c *dartCrowd) finish(t *testing.T) {
+func (c *phoneCrowd) finish(t *testing.T) {
 	t.Helper()
-	c.await(t, "get all acknowledgements", func(m *dartMember) bool { return m.acked == m.sent })
+	c.await(t, "get all acknowledgements", func(m *phoneMember) bool { return m.acked == m.sent })
 	heads := logEnds(c.load.Complete(t))
-	c.await(t, "read to the end", func(m *dartMember) bool { return m.seq == heads[m.room] })
+	c.await(t, "read to the end", func(m *phoneMember) bool { return m.seq == heads[m.room] })
 	if report := c.load.Check(t, c.load.History.Events()); report.Gaps > 0 {
 		t.Errorf("%d gaps, although the rooms keep everything", report.Gaps)
 	}

@@ -5,18 +5,29 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/testkit/kotlin"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// The interval must rise from the floor to just below the NAT's timeout, and then stay there on one connection.
 func TestLongDartLearnsNATTimeout(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()
+	checkLearnsNATTimeout(t, []string{need.Program(t, "dart"), "../protocol/dart/test/drivers/idle.dart"})
+}
+
+func TestLongKotlinLearnsNATTimeout(t *testing.T) {
+	need.Tier(t, need.Long)
+	t.Parallel()
+	checkLearnsNATTimeout(t, kotlin.Driver(t, "Idle"))
+}
+
+// The driver's interval must rise from the floor to just below the NAT's timeout, and then stay there on one connection.
+func checkLearnsNATTimeout(t *testing.T, driver []string) {
 	const floor, natTimeout = 2 * time.Second, 8 * time.Second
-	dart := need.Program(t, "dart")
 	n := newNAT(t, "silent", natTimeout)
 	e, token := edgeBehind(t, n, func(c *Config) {
 		c.Listen = Listen{HTTP: natServer + ":0"}
@@ -24,7 +35,8 @@ func TestLongDartLearnsNATTimeout(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "ip", "netns", "exec", n.client, dart, "../protocol/dart/test/drivers/idle.dart", endpoints(e, "ws")[0], token)
+	args := slices.Concat([]string{"netns", "exec", n.client}, driver, []string{endpoints(e, "ws")[0], token})
+	cmd := exec.CommandContext(ctx, "ip", args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
