@@ -145,9 +145,11 @@ func quicConfig(handshake time.Duration) *quic.Config {
 		MaxConnectionReceiveWindow:     quicMaxWindow,
 		MaxIncomingStreams:             quicStreams,
 		MaxIncomingUniStreams:          quicStreams,
-		// WebTransport requires both.
+		// WebTransport requires these three, and releases the credit of its own streams. Plain
+		// QUIC never releases any, because each side uses one stream for the whole connection.
 		EnableDatagrams:                  true,
 		EnableStreamResetPartialDelivery: true,
+		RequireStreamCreditRelease:       true,
 	}
 }
 
