@@ -5,11 +5,11 @@ package fold
 const (
 	// Classes is the number of coarse classes, 0 included; those of characters
 	// are 1 to Classes-1, without holes.
-	Classes = 44374
+	Classes = 44373
 	// SyllableCount is the number of syllables, 0 included.
 	SyllableCount = 413
 
 	leetClasses = 8 // the first classes, from 1
-	firstBucket = 43350
+	firstBucket = 43349
 	buckets     = 1024
 )

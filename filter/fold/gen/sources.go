@@ -63,6 +63,9 @@ func readSources(dir string) (*sources, error) {
 		}
 	}
 
+	// Unicode 15.1 added this case folding of the two ligatures for "st", and Go's tables have it.
+	s.lower['\ufb05'] = '\ufb06'
+
 	for l := range s.upper {
 		slices.Sort(s.upper[l])
 	}
