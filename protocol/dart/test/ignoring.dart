@@ -38,7 +38,7 @@ final Tests ignoringTests = {
 
     client.ignore('eve');
     p.script('''
-{"server":{"room":{"room":"lobby","rights":{"can":["moderate"]}}}}
+{"server":{"room":{"room":"lobby","rights":{"role":"moderator","can":["moderate"]}}}}
 ${_batch([_from('eve', 46)])}''');
 
     expect(seen, [44, 45, 46]);

@@ -34,7 +34,9 @@ export class IgnoreList {
   }
 
   /** The users whose messages a room hides. Users always see their own, and a moderator sees everybody's. */
-  hiddenIn({ user, can }: RoomState): ReadonlySet<string> {
-    return new Set(can.moderate ? [] : this.users.filter((other) => other !== user));
+  hiddenIn({ user, role, can }: RoomState): ReadonlySet<string> {
+    // A mute hides the role, and in a moderation feed only the role tells.
+    const isModerator = can.moderate || role === "moderator" || role === "owner";
+    return new Set(isModerator ? [] : this.users.filter((other) => other !== user));
   }
 }

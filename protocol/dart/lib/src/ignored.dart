@@ -20,10 +20,12 @@ class IgnoreList {
     if (!_changes.isClosed) _changes.add(users);
   }
 
-  /// Whether the messages of [sender] are hidden from a [viewer] who [can] do
-  /// these things in a room.
-  bool hides(String sender, String? viewer, Set<String> can) =>
-      users.contains(sender) && sender != viewer && !can.contains('moderate');
+  /// Whether the messages of [sender] are hidden from a [viewer] with this
+  /// [role] in a room.
+  bool hides(String sender, String? viewer, String role) =>
+      users.contains(sender) &&
+      sender != viewer &&
+      !const {'moderator', 'owner'}.contains(role);
 
   void close() => unawaited(_changes.close());
 }

@@ -55,7 +55,7 @@ class Membership {
 
   /// Whether the messages of [sender] are hidden, because the user ignores them.
   bool hides(String sender) =>
-      _ignored.hides(sender, viewer.user, reader.state.can);
+      _ignored.hides(sender, viewer.user, reader.state.role);
 
   /// Adds a handle. Its events begin with what the others already know.
   EventQueue open({required int recent, required bool reactions}) {
