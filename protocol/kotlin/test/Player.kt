@@ -39,6 +39,7 @@ internal class Player(
     private val commands = mutableMapOf<Any?, Step>()
     private val names = mutableMapOf<String, String>()
     private var isDown = false
+    private var attemptsWhileDown = 0L
     private var tokens = 0
 
     private val options = ClientOptions().apply {
@@ -70,6 +71,7 @@ internal class Player(
 
     override fun open(url: String, listener: Socket.Listener): Socket {
         val socket = FakeSocket(listener, ::onFrame) { steps += Step("closes", emptyMap(), it) }
+        if (isDown) attemptsWhileDown++
         if (isDown) socket.cut() else steps += Step("dial", mapOf("url" to url), socket)
         return socket
     }
@@ -84,13 +86,19 @@ internal class Player(
             "reply" in line -> reply(commands.getValue(line["to"]), line.child("reply")!!, line)
             "server" in line -> push(socket(), line.child("server")!!, line)
             "cut" in line -> socket().cut()
-            "down" in line -> isDown = line["down"] == true
+            "down" in line -> setDown(line)
             "closes" in line -> take(line, "closes", emptyMap(), socket())
             "sees" in line -> expectSeen(line)
             "shows" in line -> expectShown(line)
             "wait" in line -> expectNothing(line.number("wait")!!)
             else -> fail("unknown line")
         }
+    }
+
+    private fun setDown(line: Line) {
+        if ("attempts" in line && !matches(attemptsWhileDown, line["attempts"])) fail("the client made $attemptsWhileDown attempts")
+        isDown = line["down"] == true
+        attemptsWhileDown = 0
     }
 
     private fun kindOf(seen: String) = if (seen == "gap") "sees message" else "sees $seen"

@@ -75,6 +75,23 @@ val roomTests: Tests = mapOf(
         assertEquals(listOf("ignored" to ""), history.result.messages.map { it.gone to it.text })
         assertEquals(43, history.result.next)
     },
+    "unignoring brings back what was not retracted in the meantime" to inRoom(configure = { recent = 0 }) { room ->
+        client.ignore("bob")
+        push(messages(43..43, """{"seq":44,"retracts":41}"""))
+        assertEquals(emptyList(), room.seqs)
+
+        client.unignore("bob")
+        time.settle()
+        assertEquals(listOf(42, 43), room.seqs)
+    },
+    "history refills a list that an ignored user had filled" to inRoom { room ->
+        client.ignore("bob")
+        script("""{"client":{"history":{"from":40,"limit":2}}}""")
+        script(page(messages(39..40)))
+        script("""{"client":{"history":{"from":38,"limit":200}}}""")
+        script(page("""[{"seq":38,"sender":"eve","text":"a"}]""", more = false))
+        assertEquals(listOf(38), room.seqs)
+    },
     "a demoted moderator loses shadowed messages and those of ignored users" to inRoom(MODERATOR) { room ->
         client.ignore("eve")
         push("""[{"seq":43,"sender":"eve","text":"a"},{"seq":44,"sender":"bob","text":"b","shadow":true}]""")
@@ -87,7 +104,9 @@ val roomTests: Tests = mapOf(
         script("""{"server":{"gap":{"room":"r","first":43,"last":44,"reason":"slow"}}}""")
         script("""{"client":{"history":{"from":44,"limit":2,"reverse":true}}}""")
         script(page(messages(43..43, """{"seq":44,"retracts":42}""")))
-        assertEquals(listOf(43), room.seqs)
+        script("""{"client":{"history":{"from":42}}}""")
+        script(page(messages(41..41, """{"seq":42,"gone":"retracted"}""")))
+        assertEquals(listOf(41, 43), room.seqs)
     },
     "older messages extend the list, unless they were retracted while the page was read" to inRoom(configure = { keep = 2 }) { room ->
         val loaded = start { room.loadOlder(3) }

@@ -63,7 +63,7 @@ public class BarrageClient internal constructor(
     private constructor(scope: CoroutineScope, options: ClientOptions) :
         this(scope, options, Loop(), OkHttpTransport(options.httpClient ?: OkHttpClient()))
 
-    private val ignoredUsers = MutableStateFlow(options.ignored.toSet())
+    private val ignoredUsers = MutableStateFlow(options.ignored - "")
     private val rooms = Rooms(loop, transport, endpointsOf(options, transport), options.token, timeoutOf(options), ignoredUsers.value)
 
     /** The state of the connection. */
@@ -107,7 +107,7 @@ public class BarrageClient internal constructor(
     /** Hides the messages of the user with this id, which is a message's `sender`. That includes those that are shown now. */
     public fun ignore(user: String): Unit = updateIgnored { it + user }
 
-    /** Shows the user's messages again, from now on. */
+    /** Shows the user's messages again, including those that the lists still have. */
     public fun unignore(user: String): Unit = updateIgnored { it - user }
 
     /** Replaces [ignored], for example with the list of a user who has signed in. */
@@ -117,7 +117,8 @@ public class BarrageClient internal constructor(
     override fun close(): Unit = lifetime.cancel()
 
     private fun updateIgnored(change: (Set<String>) -> Set<String>) {
-        ignoredUsers.update(change)
+        // `"".split(",")` has an empty id, which would match the messages that have no sender.
+        ignoredUsers.update { change(it) - "" }
         post { rooms.setIgnored(ignoredUsers.value) }
     }
 

@@ -23,7 +23,15 @@ internal class History(
     private val paging = Mutex()
     private var refilling: Job? = null
 
+    private val isShort get() = list.textCount < screen.recent && list.start > view.firstKept && Right.HISTORY in view.rights.can
+
+    /** Returns a page for the app, with tombstones in place of ignored users' messages. */
     suspend fun page(from: Long?, limit: Int, isForward: Boolean, user: String? = null): HistoryPage {
+        val page = read(from, limit, isForward, user)
+        return HistoryPage(page.messages.map { if (view.isHidden(it)) it.asIgnored() else it }, page.next, page.floor)
+    }
+
+    private suspend fun read(from: Long?, limit: Int, isForward: Boolean, user: String? = null): HistoryPage {
         require(limit in 1..MAX_HISTORY) { "limit must be from 1 to $MAX_HISTORY, not $limit" }
         require(from == null || from >= 1) { "from must be a seq, which is at least 1, not $from" }
 
@@ -41,7 +49,7 @@ internal class History(
         val generation = list.generation
         val start = list.start
         val page = try {
-            page(from = start - 1, limit, isForward = false)
+            read(from = start - 1, limit, isForward = false)
         } catch (error: BarrageException) {
             if (error.code != ErrorCode.TRIMMED && error.code != ErrorCode.NOT_FOUND) throw error
             null
@@ -49,7 +57,7 @@ internal class History(
 
         // If the list has moved on in the meantime, the page would leave a hole in it.
         if (list.generation == generation && list.start == start) {
-            list.prepend(page?.messages.orEmpty().map(view::filter), page?.next != null)
+            list.prepend(page?.messages.orEmpty(), page?.next != null)
             membership.show()
         }
         list.canGrow
@@ -58,12 +66,11 @@ internal class History(
     /** Fills the list up to the recent messages that the app has asked for, after a gap, or if the join has brought too few. */
     fun refill() {
         refilling?.cancel()
-        val missing = screen.recent - list.textCount
-        if (missing <= 0 || list.start <= view.firstKept || Right.HISTORY !in view.rights.can) return
-
         refilling = loop.post {
             try {
-                loadOlder(missing, grow = false)
+                // If the first page is not enough, the room has many entries that are not shown.
+                if (isShort) loadOlder(screen.recent - list.textCount, grow = false)
+                if (isShort) loadOlder(MAX_RECENT, grow = false)
             } catch (_: BarrageException) {
                 // The list stays short until the next join, or until the app loads older messages.
             }
@@ -71,7 +78,7 @@ internal class History(
     }
 
     private fun pageOf(json: Json, isForward: Boolean): HistoryPage {
-        val entries = json.children("messages").map { view.filter(Message(it, json.string("epoch"))) }
+        val entries = json.children("messages").map { Message(it, json.string("epoch")) }.onEach(view::saw)
         val next = when {
             !json.flag("more") -> null
             "next_from" in json -> json.long("next_from")

@@ -87,6 +87,9 @@ internal class Membership(
         changes.value++
     }
 
+    /** Lets history complete the lists. */
+    fun refill() = view.screens.forEach { it.onIncomplete() }
+
     /** The user is out of the room. Only [join] tries again. */
     fun lose(error: BarrageException) {
         asked = null
@@ -108,8 +111,6 @@ internal class Membership(
         asked = null
         joined = null
     }
-
-    private fun refill() = view.screens.forEach { it.onIncomplete() }
 
     private fun isNewUser(next: Session): Boolean = view.viewer.user != null && view.viewer.user != next.user
 

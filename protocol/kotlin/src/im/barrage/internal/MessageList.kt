@@ -11,9 +11,15 @@ private const val MAX_GROWTH = 2_000
 
 /** The messages that one screen shows of a room. */
 internal class MessageList(private val keep: Int) {
-    // Messages without text have their own quota, so that they never displace chat.
+    /** Whether a message is an ignored user's. Call [regroup] when the answer may have changed. */
+    var isHidden: (Message) -> Boolean = { false }
+
+    // Each group has its own quota, so that what is not shown never displaces chat.
     private val texts = TreeMap<Long, Message>()
     private val others = TreeMap<Long, Message>()
+    private val hidden = TreeMap<Long, Message>()
+    private val groups = listOf(texts, others, hidden)
+
     private val removals = ArrayDeque<Message>()
     private var capacity = keep
     private var snapshot: List<Message>? = null
@@ -40,27 +46,45 @@ internal class MessageList(private val keep: Int) {
         generation++
     }
 
-    /** Starts with the newest [count] messages of [other]. */
+    /** Starts with the newest [count] messages of [other], which has read up to [position]. */
     fun copy(other: MessageList, count: Int, position: Long) {
-        val newest = other.messages.takeLast(count)
-        restart(if (newest.size == other.messages.size) other.start else minOf(newest.firstOrNull()?.seq ?: Long.MAX_VALUE, position + 1))
+        val first = other.texts.keys.toList().takeLast(count).firstOrNull() ?: (position + 1)
+        restart(if (count > other.textCount) other.start else minOf(first, position + 1))
         removals += other.removals
-        newest.forEach(::add)
+        other.all().forEach(::insert)
+    }
+
+    fun regroup() {
+        val all = all()
+        removeIf { true }
+        all.forEach(::add)
     }
 
     /** Adds the next entry of the log. It replaces what an acknowledgement has put in its place. */
     fun add(entry: Message) {
         if (!entry.isVisible) return remove(entry)
 
-        (if (entry.text.isEmpty()) others else texts)[entry.seq] = entry
+        val group = when {
+            isHidden(entry) -> hidden
+            entry.text.isEmpty() -> others
+            else -> texts
+        }
+        group[entry.seq] = entry
         snapshot = null
-        trim()
+        if (group.size <= capacity) return
+
+        val oldest = group.firstKey()
+        group.remove(oldest)
+        if (group === texts) {
+            start = oldest + 1
+            groups.forEach { it.headMap(start).clear() }
+        }
     }
 
     /** Adds a message that did not come in the order of the log, and so may have been removed since. */
     fun insert(message: Message) {
-        val isKnown = message.seq in texts || message.seq in others
-        if (message.isVisible && !isKnown && message.seq >= start && removals.none { it.removes(message) }) add(message)
+        val isNew = message.seq >= start && groups.none { message.seq in it }
+        if (message.isVisible && isNew && removals.none { it.removes(message) }) add(message)
     }
 
     /** Makes room for a page of [count] older messages, and for as many new ones that arrive while it is read. */
@@ -78,8 +102,12 @@ internal class MessageList(private val keep: Int) {
     }
 
     fun removeIf(isRemoved: (Message) -> Boolean) {
-        if (texts.values.removeAll(isRemoved) or others.values.removeAll(isRemoved)) snapshot = null
+        for (group in groups) {
+            if (group.values.removeAll(isRemoved)) snapshot = null
+        }
     }
+
+    private fun all(): List<Message> = groups.flatMap { it.values }.sortedBy { it.seq }
 
     private fun remove(entry: Message) {
         removeIf(entry::removes)
@@ -90,14 +118,5 @@ internal class MessageList(private val keep: Int) {
             start = 1
             generation++
         }
-    }
-
-    private fun trim() {
-        if (others.size > capacity) others.remove(others.firstKey())
-        if (texts.size <= capacity) return
-
-        start = texts.firstKey() + 1
-        texts.headMap(start).clear()
-        others.headMap(start).clear()
     }
 }

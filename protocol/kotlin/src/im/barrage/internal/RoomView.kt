@@ -3,7 +3,6 @@ package im.barrage.internal
 import im.barrage.BarrageException
 import im.barrage.GapReason
 import im.barrage.Message
-import im.barrage.Right
 import im.barrage.RoomEvent
 import im.barrage.RoomState
 
@@ -27,11 +26,14 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
     private var reactions = emptyMap<String, Long>()
     private var reactionsEpoch = ""
     private var hasShadows = false
+    private var hiddenUsers = emptySet<String>()
 
     /** Adds a screen, which begins with what the others already have. The edge sends the recent messages only once. */
     fun add(screen: Screen) {
+        screen.list.isHidden = ::isHidden
+
         val position = reader.seq
-        val longest = screens.maxByOrNull { it.list.messages.size }
+        val longest = screens.maxByOrNull { it.list.textCount }
         if (longest != null && position != null) {
             screen.list.copy(longest.list, screen.recent, position)
             screen.position = position
@@ -79,35 +81,43 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
 
     fun emit(event: RoomEvent) = screens.forEach { it.emit(event) }
 
-    /** Returns a tombstone in place of a message of an ignored user (protocol section 7.7). */
-    fun filter(entry: Message): Message {
+    /** Notes an entry that the server has sent to this user. */
+    fun saw(entry: Message) {
         viewer.sawMessage(entry)
         if (entry.isShadow) hasShadows = true
-        return if (entry.isVisible && isIgnored(entry.sender)) entry.asIgnored() else entry
     }
 
-    /** Removes the messages of users who are now ignored. */
+    fun isHidden(entry: Message): Boolean = entry.isVisible && entry.sender in hiddenUsers
+
+    /** Decides whose messages are hidden, after the ignored users, the user or the role have changed (protocol section 7.7). */
     fun applyIgnored() {
-        val users = ignored().filter(::isIgnored).toSet()
-        if (users.isNotEmpty()) remove { it.sender in users }
+        val previous = hiddenUsers
+        hiddenUsers = if (rights.isModerator) emptySet() else ignored().filter { it != viewer.user }.toSet()
+        if (hiddenUsers == previous) return
+
+        val added = hiddenUsers - previous
+        screens.forEach { it.list.regroup() }
+        if (added.isNotEmpty() && reader.seq != null) emit(RoomEvent.Removed(null) { it.sender in added })
     }
 
     /** Removes what only moderators may see. */
     fun removeShadows() {
-        if (hasShadows) remove { it.isShadow }
+        if (!hasShadows) return
         hasShadows = false
+
+        screens.forEach { it.list.removeIf(Message::isShadow) }
+        emit(RoomEvent.Removed(null, Message::isShadow))
     }
 
     override fun onEntry(entry: Message, isLive: Boolean) {
-        val isHidden = filter(entry) !== entry
+        saw(entry)
         for (screen in screens) {
             screen.position = entry.seq
-            if (isHidden) continue
-
             screen.list.add(entry)
-            if (entry.isVisible) screen.emit(RoomEvent.Received(entry, isLive))
-            if (entry.isRetraction) screen.emit(RoomEvent.Removed(entry, entry::removes))
         }
+
+        if (entry.isVisible && !isHidden(entry)) emit(RoomEvent.Received(entry, isLive))
+        if (entry.isRetraction) emit(RoomEvent.Removed(entry, entry::removes))
     }
 
     // A missing message may have retracted an earlier one, so the list starts again. A sample has all retractions.
@@ -124,13 +134,6 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         screen.position = seq - 1
     }
 
-    private fun isIgnored(user: String): Boolean = user in ignored() && user != viewer.user && Right.MODERATE !in rights.can
-
-    private fun remove(isRemoved: (Message) -> Boolean) = screens.forEach { screen ->
-        screen.list.removeIf(isRemoved)
-        screen.emit(RoomEvent.Removed(null, isRemoved))
-    }
-
     /** Returns null if the push leaves the rights as they are. Old edges send only a role. */
     private fun rightsOf(push: Json): Rights? =
         push.child("rights")?.let(::Rights)?.also(viewer::sawRights) ?: rights.copy(role = push.string("role")).takeIf { "role" in push }
@@ -139,11 +142,10 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         rules = RoomRules(json, epoch)
         if (newRights == null) return
 
-        val wasModerator = Right.MODERATE in rights.can
         rights = newRights
         reviewCount = json.child("review")?.int("waiting") ?: 0
-        if (rights.role == "member") removeShadows()
-        if (wasModerator && Right.MODERATE !in rights.can) applyIgnored()
+        if (!rights.isModerator) removeShadows()
+        applyIgnored()
     }
 
     /** Keeps the highest totals of an epoch, because an edge may be behind. */

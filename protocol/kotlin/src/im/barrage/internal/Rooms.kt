@@ -60,13 +60,13 @@ internal class Rooms(
     }
 
     fun setIgnored(users: Set<String>) {
-        val hasNewUsers = !ignored.containsAll(users)
+        if (users == ignored) return
         ignored = users
-        if (!hasNewUsers) return
 
         for (membership in memberships.values) {
             membership.view.applyIgnored()
             membership.show()
+            membership.refill()
         }
     }
 

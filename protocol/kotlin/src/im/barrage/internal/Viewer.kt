@@ -8,6 +8,8 @@ import im.barrage.Sanction
 internal data class Rights(val role: String = "", val can: Set<Right> = emptySet(), val mute: Sanction? = null) {
     constructor(json: Json) : this(json.string("role"), json.strings("can").map(::Right).toSet(), json.child("mute")?.let(::Sanction))
 
+    val isModerator: Boolean get() = role == "moderator" || role == "owner"
+
     /** A moderator's mute does not count, because it is meant for one user. */
     val isReadOnly: Boolean get() = role == "member" && Right.PUBLISH !in can && mute?.isByRights != false
 }
