@@ -139,7 +139,7 @@ func (p pool) cluster() *cluster.Cluster {
 				ValidationContextType: &tls.CommonTlsContext_CombinedValidationContext{CombinedValidationContext: &tls.CommonTlsContext_CombinedCertificateValidationContext{
 					DefaultValidationContext: &tls.CertificateValidationContext{
 						CaCertificateProviderInstance: files,
-						MatchSubjectAltNames:          []*matcher.StringMatcher{{MatchPattern: &matcher.StringMatcher_Prefix{Prefix: p.peer}}}, // deprecated, but gRPC reads this field
+						MatchSubjectAltNames:          []*matcher.StringMatcher{{MatchPattern: &matcher.StringMatcher_Prefix{Prefix: p.peer}}}, //nolint:staticcheck // deprecated, but gRPC reads only this field
 					},
 				}},
 			}}),
