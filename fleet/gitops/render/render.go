@@ -221,7 +221,8 @@ func (c *cluster) build(p component) error {
 		"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "namespace": c.fleet.Namespace,
 		"resources": list{"../bases/" + p.name},
 		"images":    list{object{"name": "barrage", "newName": c.fleet.Version.Image, "digest": c.fleet.Version.Digest}},
-		"labels": list{object{"includeTemplates": true, "pairs": object{
+		// Kubernetes refuses any change to a StatefulSet's claim templates, so they must keep these labels.
+		"labels": list{object{"includeTemplates": true, "includeVolumeClaimTemplates": true, "pairs": object{
 			"barrage.im/region": c.region.Name, "barrage.im/cluster": c.spec.Name,
 		}}},
 	}
