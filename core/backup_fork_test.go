@@ -108,7 +108,7 @@ func moveFiles(t *testing.T, to string, files ...string) {
 func TestCloneStoresAndPrunesNothing(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -165,7 +165,7 @@ func TestBackupCountsOnlyWhenStored(t *testing.T) {
 		t.Errorf("a backup of everything is recorded at %v", at)
 	}
 
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
 	if err != nil {
 		t.Fatal(err)
 	}

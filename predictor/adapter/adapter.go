@@ -120,7 +120,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	if s.http.Shutdown(closing) != nil {
 		_ = s.http.Close() // the remaining requests have had enough time
 	}
-	<-served // always http.ErrServerClosed here
+	<-served //nolint:errcheck // always http.ErrServerClosed here
 	return nil
 }
 

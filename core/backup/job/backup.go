@@ -129,7 +129,7 @@ func (a *attempt) run(ctx context.Context) error {
 
 	cancel()
 	select {
-	case <-done: // it only says that it was cancelled
+	case <-done: //nolint:errcheck // it only says that it was cancelled
 	case <-time.After(cleanUpTimeout):
 	}
 	return err

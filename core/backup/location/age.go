@@ -24,7 +24,7 @@ type Recipients []age.Recipient
 // ParseRecipients reads public keys. Its error does not repeat them, because one may be a secret key.
 func ParseRecipients(keys []string) (all Recipients, _ error) {
 	for i, key := range keys {
-		parsed, err := age.ParseRecipients(strings.NewReader(key))
+		parsed, err := age.ParseRecipients(strings.NewReader(key)) //nolint:staticcheck // its successor refuses the X25519 keys that operators have
 		if err != nil {
 			return nil, fmt.Errorf("key %d is not a public key of age: it begins with age1, and \"age-keygen -y KEYFILE\" prints it", i+1)
 		}

@@ -111,7 +111,7 @@ func testKeep(t *testing.T, name string, count func() int) {
 
 func TestEncryptedBackupDetectsEveryChangedByte(t *testing.T) {
 	need.Tier(t, need.Slow)
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,6 +75,7 @@ func ended(p *corev1.Pod) bool {
 // or are on a dead machine are not. A pod whose container crashes is, because a new version may be at fault.
 func shouldRespond(p *corev1.Pod) bool {
 	// When a machine dies, Kubernetes marks its pods as not ready, but their containers keep their last status.
+	//nolint:staticcheck // the phase is deprecated, but still valid in a pod's status
 	onDeadMachine := p.Status.Phase == corev1.PodUnknown || !IsReady(p) && hasCondition(p, corev1.ContainersReady, corev1.ConditionTrue)
 	return p.Status.PodIP != "" && p.Status.Phase != corev1.PodPending && !ended(p) && !onDeadMachine
 }

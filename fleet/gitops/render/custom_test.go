@@ -61,7 +61,7 @@ func TestCoreNodesHaveOwnAddresses(t *testing.T) {
 			t.Errorf("%s: %s\n%s", pod, args, text(s))
 		}
 	}
-	contains(t, find[corev1.Service](t, files, "eu-1", "core-eu-1-2").Spec.LoadBalancerIP, "192.0.2.3")
+	contains(t, find[corev1.Service](t, files, "eu-1", "core-eu-1-2").Spec.LoadBalancerIP, "192.0.2.3") //nolint:staticcheck // see service.go
 	if got := openPorts(t, files, "ap-1")["edge"]; !slices.Equal(got, []int{443, 7000, 7001}) {
 		t.Errorf("edges may connect to %v", got)
 	}

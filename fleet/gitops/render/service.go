@@ -76,7 +76,7 @@ func (c *cluster) service(part, name string, settings spec.Service, s corev1.Ser
 	}
 
 	if s.Type == spec.LoadBalancer {
-		s.LoadBalancerIP = settings.IP
+		s.LoadBalancerIP = settings.IP //nolint:staticcheck // deprecated, but only vendors' annotations replace it
 		s.LoadBalancerSourceRanges = settings.Sources
 		if settings.Class != "" {
 			s.LoadBalancerClass = &settings.Class

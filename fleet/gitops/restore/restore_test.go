@@ -60,7 +60,7 @@ func (w *world) schedule(name string, content []byte) {
 func TestNewestBackupsAreRestoredFromAnotherCluster(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
 	w.check(err)
 	var encrypted bytes.Buffer
 	plain, err := age.Encrypt(&encrypted, key.Recipient())

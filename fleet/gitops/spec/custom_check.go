@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 )
 
 var (
@@ -84,7 +84,7 @@ func (c *checker) process(key string, p Process) {
 
 // label checks the key and value of a label or taint.
 func (c *checker) label(key, name, value string) {
-	if len(validation.IsQualifiedName(name))+len(validation.IsValidLabelValue(value)) > 0 {
+	if len(content.IsLabelKey(name))+len(content.IsLabelValue(value)) > 0 {
 		c.bad(key, "Kubernetes refuses the key %q with the value %q: use letters, digits, -, _ and ., as in example.com/pool and chat", name, value)
 	}
 }
@@ -161,7 +161,7 @@ func (c *checker) serviceFields(key string, s Service, types []string) {
 	}
 
 	for _, port := range slices.Sorted(maps.Keys(s.AppProtocol)) {
-		if len(validation.IsQualifiedName(s.AppProtocol[port])) > 0 {
+		if len(content.IsLabelKey(s.AppProtocol[port])) > 0 {
 			c.bad(key+".app_protocol."+port, "%q: want a protocol such as HTTPS or kubernetes.io/ws", s.AppProtocol[port])
 		}
 	}
