@@ -51,8 +51,10 @@ val moderationTests: Tests = mapOf(
         script("""{"client":{"moderate":{"action":"report","seq":41,"epoch":"e","reason":"spam"}}}""")
         script(DONE)
 
+        script("""{"down":true}""")
         script("""{"cut":true}""")
         val report = start { room.report(message) }
+        script("""{"down":false}""")
         client.reconnect()
         resume(user = "eve")
         assertEquals(ErrorCode.USER_CHANGED, report.error.code)

@@ -4,8 +4,11 @@ import im.barrage.ErrorCode
 import im.barrage.Right
 import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.Job
+import kotlinx.coroutines.flow.drop
 import kotlinx.coroutines.flow.toList
+import kotlinx.coroutines.launch
 import kotlin.test.assertEquals
 import kotlin.test.assertFalse
 import kotlin.test.assertTrue
@@ -158,6 +161,15 @@ val roomTests: Tests = mapOf(
         assertEquals(listOf("41", "42", "43 live"), seen)
         assertEquals(listOf(41, 42, 43), room.seqs)
     },
+    "the list and the state have an event's effect before a collector gets the event" to inRoom { room ->
+        val seen = mutableListOf<String>()
+        scope.launch(Dispatchers.Unconfined) {
+            room.events.drop(2).collect { seen += "${wordFor(it)} ${room.seqs.last()} ${room.state.value.error?.code}" }
+        }
+        push(messages(43..43))
+        script("""{"server":{"sanction":{"room":"r","action":"ban"}}}""")
+        assertEquals(listOf("43 live 43 null", "Sanctioned 43 banned", "Lost 43 banned"), seen)
+    },
     "a slow collector starts again from the list, whose messages are not live" to inRoom(configure = { keep = 2 }) { room ->
         val gate = CompletableDeferred<Unit>()
         val seen = mutableListOf<String>()
@@ -172,7 +184,7 @@ val roomTests: Tests = mapOf(
         time.pass(3_000)
         gate.complete(Unit)
         time.settle()
-        assertEquals(listOf("41", "Reset", "10041", "10042", "10043"), seen)
+        assertEquals(listOf("41", "Reset", "10042", "10043"), seen)
     },
     "a cancelled publish is not sent again" to inRoom { room ->
         val first = start { room.publish("a") }

@@ -29,6 +29,7 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     /** The last seq that was an event. The user's own messages may be in the list before that. */
     var position = 0L
 
+    private val pending = mutableListOf<RoomEvent>()
     private val collectors = mutableSetOf<Channel<Queued>>()
 
     /** Each collector begins with the list, so it misses nothing by starting late. */
@@ -45,29 +46,37 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
         }
     }
 
+    /** Keeps an event for the next [show]. */
     fun emit(event: RoomEvent) {
-        for (queue in collectors) {
-            // What the previous user has not seen yet is not for the next one.
-            if (event is RoomEvent.Reset && event.isUserChanged) discardAll(queue)
-            if (queue.trySend(Queued(event, loop.now)).isSuccess) continue
-
-            // The collector is too slow, so it starts again from the list, which already has this event's effect.
-            discardAll(queue)
-            queue.trySend(Queued(RoomEvent.Reset(isUserChanged = false), loop.now))
-            replay(queue)
-        }
+        pending += event
     }
 
-    /** Shows the app the result of a frame. */
+    /** Shows the app the result of a frame. The events come last, because their collectors may read the list and the state. */
     fun show(roomState: RoomState) {
         messages.value = list.messages
         state.value = roomState
+
+        collectors.forEach(::deliver)
+        pending.clear()
     }
 
     fun leave() {
         isLeft = true
         collectors.forEach { it.close() }
         collectors.clear()
+    }
+
+    private fun deliver(queue: Channel<Queued>) {
+        for (event in pending) {
+            // What the previous user has not seen yet is not for the next one.
+            if (event is RoomEvent.Reset && event.isUserChanged) discardAll(queue)
+            if (queue.trySend(Queued(event, loop.now)).isSuccess) continue
+
+            // The collector is too slow, so it starts again from the list, which has the effect of all pending events.
+            discardAll(queue)
+            queue.trySend(Queued(RoomEvent.Reset(isUserChanged = false), loop.now))
+            return replay(queue)
+        }
     }
 
     private fun replay(queue: Channel<Queued>) {
