@@ -54,9 +54,9 @@ func TestLongKotlinGuide(t *testing.T) {
 	kotlin.Build(t, "maven", "0.0.0", filepath.Join(project, "barrage-maven"))
 
 	blocks := guide.Read(t, "../../../docs/guide/phones.md")
-	central := fmt.Sprintf("maven(%q)", "file://"+centralRepository(t))
+	offline := strings.NewReplacer("google()", "", "mavenCentral()", fmt.Sprintf("maven(%q)", "file://"+centralRepository(t)))
 	for name, text := range map[string]string{
-		"settings.gradle.kts": strings.Replace(blocks.Named(t, "settings.gradle.kts"), "mavenCentral()", central, 1),
+		"settings.gradle.kts": offline.Replace(blocks.Named(t, "settings.gradle.kts")),
 		"build.gradle.kts":    "plugins { java }\n" + blocks.Named(t, "build.gradle.kts") + printClassPath,
 		"Hello.kt":            strings.Replace(blocks.Named(t, "Hello.kt"), "localhost:8080", startDev(t).pages[0], 1),
 		"ChatModel.kt":        blocks.Named(t, "ChatModel.kt"),

@@ -2,10 +2,12 @@ package im.barrage.test
 
 import im.barrage.ErrorCode
 import im.barrage.Right
+import im.barrage.TokenRefusedException
 import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.Job
+import kotlinx.coroutines.delay
 import kotlinx.coroutines.flow.drop
 import kotlinx.coroutines.flow.toList
 import kotlinx.coroutines.launch
@@ -116,11 +118,13 @@ val roomTests: Tests = mapOf(
         script("""{"client":{"history":{"from":40,"limit":3}}}""")
         push("""[{"seq":43,"retracts":39}]""")
         script(page(messages(38..40)))
-        assertEquals(listOf(38, 40, 41, 42), room.seqs)
+        script("""{"client":{"history":{"from":37}}}""")
+        script(page(messages(30..37)))
+        assertEquals(listOf(37, 38, 40, 41, 42), room.seqs)
         assertTrue(loaded.result)
 
         val last = start { room.loadOlder() }
-        script("""{"client":{"history":{"from":37}}}""")
+        script("""{"client":{"history":{"from":36}}}""")
         script("""{"reply":{"error":{"code":131,"name":"trimmed"}}}""")
         assertFalse(last.result)
     },
@@ -130,6 +134,74 @@ val roomTests: Tests = mapOf(
         push(messages(43..44))
         script(page(messages(39..40)))
         assertEquals((39..44).toList(), room.seqs)
+    },
+    "calls for older messages that overlap share one page" to inRoom { room ->
+        val loads = List(10) { start { room.loadOlder(2) } }
+        script("""{"client":{"history":{"from":40}}}""")
+        script(page(messages(39..40)))
+        script("""{"wait":1000}""")
+        assertTrue(loads.all { it.result })
+    },
+    "a paused list takes removals and older messages, and shrinks afterwards" to inRoom(configure = { keep = 2 }) { room ->
+        room.setPaused(true)
+        start { room.loadOlder(2) }
+        script("""{"client":{"history":{"from":40}}}""")
+        push(messages(43..99, """{"seq":100,"retracts":41}"""))
+        script(page(messages(39..40)))
+        assertEquals(listOf(39, 40, 42), room.seqs)
+
+        room.setPaused(false)
+        time.settle()
+        assertEquals(listOf(98, 99), room.seqs)
+    },
+    "a clear ends a pause" to inRoom { room ->
+        room.setPaused(true)
+        push("""[{"seq":43,"retracts":43,"purge":"*","cleared":true}]""")
+        push(messages(44..44))
+        assertEquals(listOf(44), room.seqs)
+    },
+    "after a raid is purged, history refills the list from before the raid" to inRoom(configure = { keep = 2 }) { room ->
+        val seen = collect(room)
+        push((43..400).joinToString(",", "[", "]") { """{"seq":$it,"sender":"eve","text":"raid"}""" })
+        push("""[{"seq":401,"retracts":400,"purge":"eve"}]""")
+
+        fun tombstones(seqs: IntRange) = seqs.map { """{"seq":$it,"sender":"eve","gone":"retracted"}""" }
+        script("""{"client":{"history":{"from":398}},"within":[0,3000]}""")
+        script(page("${tombstones(397..398)}"))
+        script("""{"client":{"history":{"from":396,"limit":200}}}""")
+        script(page("${tombstones(197..396)}"))
+        script("""{"client":{"history":{"from":196}}}""")
+        script(page(messages(1..42, *tombstones(43..196).toTypedArray()), more = false))
+
+        assertEquals(listOf(41, 42), room.seqs)
+        assertEquals(listOf("Removed", "Restored"), seen.takeLast(2))
+    },
+    "a slow collector gets no more messages of a user who is now ignored" to inRoom { room ->
+        val seen = mutableListOf<String>()
+        start {
+            room.events.collect {
+                seen += wordFor(it)
+                delay(100)
+            }
+        }
+        push(messages(43..80))
+        client.ignore("bob")
+        time.pass(10_000)
+        assertEquals(listOf("41", "Removed"), seen)
+    },
+    "signing out discards the messages and the rights" to {
+        var isSignedIn = true
+        inRoom(MODERATOR, token = { if (isSignedIn) "token" else throw TokenRefusedException() }) { room ->
+            isSignedIn = false
+            client.reconnect()
+            time.pass(0)
+            assertEquals(emptyList(), room.seqs + client.room("r").also { time.settle() }.seqs)
+
+            isSignedIn = true
+            client.reconnect()
+            time.pass(0)
+            assertEquals(emptySet(), room.state.value.can)
+        }()
     },
     "a page that was requested before a clear stays out of the list" to inRoom { room ->
         start { room.loadOlder() }

@@ -17,8 +17,13 @@ fun messages(seqs: Iterable<Int>, vararg more: String): String =
     (seqs.map { """{"seq":$it,"sender":"bob","text":"m$it"}""" } + more).joinToString(",", "[", "]")
 
 /** A test that begins as ada in the room r, whose list has 41 and 42. No line needs to name what the app sees. */
-internal fun inRoom(rights: String = MEMBER, configure: RoomOptions.() -> Unit = {}, body: Player.(Room) -> Unit): () -> Unit =
-    scenario(mapOf("history" to "named")) {
+internal fun inRoom(
+    rights: String = MEMBER,
+    configure: RoomOptions.() -> Unit = {},
+    token: suspend () -> String = { "token" },
+    body: Player.(Room) -> Unit,
+): () -> Unit =
+    scenario(mapOf("history" to "named"), { this.token = token }) {
         val room = client.room("r") {
             recent = 2
             configure()

@@ -61,7 +61,7 @@ public class BarrageClient internal constructor(
     public constructor(scope: CoroutineScope, configure: ClientOptions.() -> Unit) : this(scope, ClientOptions().apply(configure))
 
     private constructor(scope: CoroutineScope, options: ClientOptions) :
-        this(scope, options, Loop(), OkHttpTransport(options.httpClient ?: OkHttpClient()))
+        this(scope, options, Loop(), OkHttpTransport(options.httpClient))
 
     private val ignoredUsers = MutableStateFlow(options.ignored - "")
     private val rooms = Rooms(loop, transport, endpointsOf(options, transport), options.token, timeoutOf(options), ignoredUsers.value)

@@ -108,8 +108,14 @@ public class Room internal constructor(public val name: String, rooms: Rooms, op
     /** Removes one of the user's own messages, with [Right.RETRACT_OWN]. */
     public suspend fun retract(message: Message): Unit = handle.moderate("retract", addressOf(message))
 
-    /** Adds up to [limit] older messages to [messages]. Returns false if there are no more, or the list has grown to 2,000. */
-    public suspend fun loadOlder(limit: Int = 50): Boolean = handle.call { history.loadOlder(limit) }
+    /**
+     * While the user has scrolled back, a pause keeps new messages from pushing the old ones out of [messages]. Removals still apply.
+     * Afterwards the list has the newest messages again. A pause ends by itself if the list becomes empty or starts again.
+     */
+    public fun setPaused(isPaused: Boolean): Unit = handle.setPaused(isPaused)
+
+    /** Adds up to [count] older messages to [messages]. Returns false if there are no more, or the list has grown to 2,000. */
+    public suspend fun loadOlder(count: Int = 50): Boolean = handle.call { history.loadOlder(count) }
 
     /** Reads a page without changing [messages]: backward from the seq [from] or the newest, or [forward] from it or the oldest. */
     public suspend fun history(from: Long? = null, limit: Int = 50, forward: Boolean = false): HistoryPage =

@@ -2,6 +2,14 @@ package im.barrage
 
 /** Something that happened in a room. Later versions may add events, so a `when` needs an `else`. */
 public abstract class RoomEvent internal constructor() {
+    override fun toString(): String = when (this) {
+        is Received -> "Received($message)"
+        is Gap -> "Gap($first, $last, $reason)"
+        is Sanctioned -> "Sanctioned($sanction)"
+        is Lost -> "Lost(${error.code})"
+        else -> javaClass.simpleName
+    }
+
     /**
      * A message to show. Each comes once, in order.
      * It is not [isLive] if it was published before the client joined or resumed, or has waited over two seconds for its collector.
@@ -16,6 +24,9 @@ public abstract class RoomEvent internal constructor() {
         /** Whether [message] is one of them. */
         public fun removes(message: Message): Boolean = test(message)
     }
+
+    /** Earlier [messages] have entered the list, from history or because their sender is no longer ignored. */
+    public class Restored internal constructor(public val messages: List<Message>) : RoomEvent()
 
     /** The messages from [first] to [last] will not arrive. With [GapReason.EPOCH] their number is not known, and [last] is 0. */
     public class Gap internal constructor(

@@ -22,15 +22,27 @@ internal class Handle(private val rooms: Rooms, private val name: String, sampli
             membership = rooms.open(name, sampling, screen)
             requests = Requests(rooms, membership, screen)
             history = History(loop, requests, membership, screen)
-            screen.onIncomplete = history::refill
-            history.refill()
+
+            // In a crowd, a request from every viewer for each missing line would cost more than it gives.
+            screen.onIncomplete = { wait -> history.refill(minimum = (screen.recent + 1) / 2, wait) }
+            history.refill(minimum = screen.recent, wait = 0)
         }
     }
 
     suspend fun <T> call(task: suspend Handle.() -> T): T = loop.call { task() }
 
     fun leave() {
-        loop.post { rooms.leave(membership, screen) }
+        loop.post {
+            history.stop()
+            rooms.leave(membership, screen)
+        }
+    }
+
+    fun setPaused(isPaused: Boolean) {
+        loop.post {
+            screen.setPaused(isPaused)
+            membership.show()
+        }
     }
 
     /** Must be called on the loop. */
@@ -49,7 +61,7 @@ internal class Handle(private val rooms: Rooms, private val name: String, sampli
                 "text" to (published.maskedText ?: content["text"]),
             )
             val message = Message(Json((content + stored).toJsonObject()), published.epoch)
-            view.screens.forEach { it.list.insert(message) }
+            view.screens.forEach { it.live.insert(message) }
             membership.show()
         }
         return published

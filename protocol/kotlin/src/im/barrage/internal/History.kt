@@ -5,9 +5,13 @@ import im.barrage.ErrorCode
 import im.barrage.HistoryPage
 import im.barrage.Message
 import im.barrage.Right
+import kotlinx.coroutines.Deferred
 import kotlinx.coroutines.Job
-import kotlinx.coroutines.sync.Mutex
-import kotlinx.coroutines.sync.withLock
+import kotlinx.coroutines.async
+import kotlinx.coroutines.delay
+
+/** How many pages one load reads, if they have too little to show. */
+private const val MAX_PAGES = 10
 
 /** Reads a room's history, for the app or into a screen's list (protocol section 6). All its functions must be called on the loop. */
 internal class History(
@@ -17,18 +21,77 @@ internal class History(
     private val screen: Screen,
 ) {
     private val view = membership.view
-    private val list = screen.list
-
-    /** Each page of the list begins where the one before has ended. */
-    private val paging = Mutex()
+    private var loading: Deferred<Boolean>? = null
     private var refilling: Job? = null
-
-    private val isShort get() = list.textCount < screen.recent && list.start > view.firstKept && Right.HISTORY in view.rights.can
 
     /** Returns a page for the app, with tombstones in place of ignored users' messages. */
     suspend fun page(from: Long?, limit: Int, isForward: Boolean, user: String? = null): HistoryPage {
         val page = read(from, limit, isForward, user)
         return HistoryPage(page.messages.map { if (view.isHidden(it)) it.asIgnored() else it }, page.next, page.floor)
+    }
+
+    /** Adds [count] older messages to the list that is shown. Calls that overlap share one load, as a scroll listener makes many. */
+    suspend fun loadOlder(count: Int): Boolean {
+        require(count in 1..MAX_HISTORY) { "count must be from 1 to $MAX_HISTORY, not $count" }
+
+        val load = loading?.takeIf { it.isActive } ?: loop.scope.async {
+            requests.awaitJoined()
+            val list = screen.shown
+            if (list.canGrow) list.grow(count)
+            extend(list, count)
+            list.canGrow
+        }
+        loading = load
+        return load.await()
+    }
+
+    /** If the list has fewer than [minimum] messages after [wait], fills it up to the recent ones that the app has asked for. */
+    fun refill(minimum: Int, wait: Long) {
+        val list = screen.live
+        fun isShort() = list.textCount < minimum && list.start > view.firstKept && Right.HISTORY in view.rights.can
+        if (!isShort() || (wait > 0 && refilling?.isActive == true)) return
+
+        refilling?.cancel()
+        refilling = loop.post {
+            delay(wait)
+            try {
+                if (isShort()) extend(list, screen.recent - list.textCount)
+            } catch (_: BarrageException) {
+                // The list stays short until the next join, or until the app loads older messages.
+            }
+        }
+    }
+
+    fun stop() {
+        refilling?.cancel()
+    }
+
+    /** Reads pages before the list until it has gained [count] messages with text. */
+    private suspend fun extend(list: MessageList, count: Int) {
+        var gained = 0
+        for (number in 1..MAX_PAGES) {
+            if (gained >= count || list.isFull || !list.canGrow) return
+
+            // If the first page is not enough, the room has many entries that are not shown.
+            val generation = list.generation
+            val start = list.start
+            val page = readBefore(start, limit = if (number == 1) count else MAX_RECENT)
+
+            // If the list has moved on in the meantime, the page would leave a hole in it.
+            if (list.generation != generation) return
+            if (list.start != start) continue
+
+            screen.restoring { gained += list.prepend(page?.messages.orEmpty(), page?.next != null, wanted = count - gained) }
+            membership.show()
+        }
+    }
+
+    /** Returns null if history has nothing before [seq]. */
+    private suspend fun readBefore(seq: Long, limit: Int): HistoryPage? = try {
+        read(from = seq - 1, limit, isForward = false)
+    } catch (error: BarrageException) {
+        if (error.code != ErrorCode.TRIMMED && error.code != ErrorCode.NOT_FOUND) throw error
+        null
     }
 
     private suspend fun read(from: Long?, limit: Int, isForward: Boolean, user: String? = null): HistoryPage {
@@ -38,43 +101,6 @@ internal class History(
         val epoch = from?.let { view.reader.epoch }
         val body = mapOf("from" to from, "epoch" to epoch, "limit" to limit, "reverse" to !isForward, "user" to user)
         return requests.send("history", body, feature = user?.let { "history_user" }) { pageOf(it.required("messages"), isForward) }
-    }
-
-    /** Adds the page before the list. Returns whether there are older messages, and the list can take them. */
-    suspend fun loadOlder(limit: Int, grow: Boolean = true): Boolean = paging.withLock {
-        requests.awaitJoined()
-        if (!list.canGrow) return false
-        if (grow) list.grow(limit)
-
-        val generation = list.generation
-        val start = list.start
-        val page = try {
-            read(from = start - 1, limit, isForward = false)
-        } catch (error: BarrageException) {
-            if (error.code != ErrorCode.TRIMMED && error.code != ErrorCode.NOT_FOUND) throw error
-            null
-        }
-
-        // If the list has moved on in the meantime, the page would leave a hole in it.
-        if (list.generation == generation && list.start == start) {
-            list.prepend(page?.messages.orEmpty(), page?.next != null)
-            membership.show()
-        }
-        list.canGrow
-    }
-
-    /** Fills the list up to the recent messages that the app has asked for, after a gap, or if the join has brought too few. */
-    fun refill() {
-        refilling?.cancel()
-        refilling = loop.post {
-            try {
-                // If the first page is not enough, the room has many entries that are not shown.
-                if (isShort) loadOlder(screen.recent - list.textCount, grow = false)
-                if (isShort) loadOlder(MAX_RECENT, grow = false)
-            } catch (_: BarrageException) {
-                // The list stays short until the next join, or until the app loads older messages.
-            }
-        }
     }
 
     private fun pageOf(json: Json, isForward: Boolean): HistoryPage {

@@ -50,6 +50,11 @@ internal class Membership(
         show()
     }
 
+    /** Removes what the next user of the device may not see, when the app has no token any more. */
+    fun signedOut() {
+        if (view.viewer.user != null && !view.viewer.isReadOnly) resetUser()
+    }
+
     /** Joins on [attempt] or the current session, unless that is done or under way. */
     fun join(attempt: Session? = null) {
         val target = attempt ?: connection.session
@@ -77,7 +82,7 @@ internal class Membership(
         if (type == "sanction") sanctioned(current, Sanction(push)) else view.receive(type, push)
 
         show()
-        if (type == "gap") refill()
+        if (type == "gap") view.refill()
     }
 
     /** Passes the lists and the state to the app. */
@@ -86,9 +91,6 @@ internal class Membership(
         view.screens.forEach { it.show(state) }
         changes.value++
     }
-
-    /** Lets history complete the lists. */
-    fun refill() = view.screens.forEach { it.onIncomplete() }
 
     /** The user is out of the room. Only [join] tries again. */
     fun lose(error: BarrageException) {
@@ -139,7 +141,7 @@ internal class Membership(
 
         if (view.screens.any { it.wantsReactions }) watchReactions(current, failures = 0)
         show()
-        refill()
+        view.refill()
     }
 
     private fun watchReactions(current: Session, failures: Int) {

@@ -34,6 +34,8 @@ internal class MessageList(private val keep: Int) {
 
     val textCount: Int get() = texts.size
 
+    val isFull: Boolean get() = texts.size >= capacity
+
     val canGrow: Boolean get() = start > 1 && texts.size < maxOf(keep, MAX_GROWTH)
 
     val messages: List<Message> get() = snapshot ?: (texts.values + others.values).sortedBy { it.seq }.also { snapshot = it }
@@ -44,6 +46,12 @@ internal class MessageList(private val keep: Int) {
         capacity = keep
         start = seq
         generation++
+    }
+
+    /** Returns a list with the same content. */
+    fun clone(): MessageList = MessageList(capacity).also { result ->
+        result.isHidden = isHidden
+        result.copy(this, Int.MAX_VALUE, position = 0)
     }
 
     /** Starts with the newest [count] messages of [other], which has read up to [position]. */
@@ -92,13 +100,24 @@ internal class MessageList(private val keep: Int) {
         capacity = maxOf(capacity, texts.size + 2 * count)
     }
 
-    /** Adds the entries before [start], which are in the order of the log. */
-    fun prepend(entries: List<Message>, hasMore: Boolean) {
-        val isCleared = entries.any { it.purgesAll }
-        start = if (hasMore && !isCleared) entries.firstOrNull()?.seq ?: start else 1
+    fun shrink() {
+        capacity = keep
+        regroup()
+    }
 
-        val retractions = entries.filter { it.isRetraction }
-        entries.filter { entry -> retractions.none { it.removes(entry) } }.forEach(::insert)
+    /** Adds the entries before [start], which are in the order of the log, up to [wanted] with text. Returns how many of those it added. */
+    fun prepend(entries: List<Message>, hasMore: Boolean, wanted: Int): Int {
+        val before = texts.size
+        for (entry in entries.asReversed()) {
+            if (texts.size - before >= wanted || isFull) return texts.size - before
+
+            start = entry.seq
+            if (entry.isRetraction) remove(entry) else insert(entry)
+            if (entry.purgesAll) break
+        }
+
+        if (!hasMore) start = 1
+        return texts.size - before
     }
 
     fun removeIf(isRemoved: (Message) -> Boolean) {

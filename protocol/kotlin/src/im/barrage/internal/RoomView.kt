@@ -6,6 +6,8 @@ import im.barrage.Message
 import im.barrage.RoomEvent
 import im.barrage.RoomState
 
+private const val MAX_REFILL_WAIT = 3_000L
+
 /** Applies what a room sends to each of its screens. It decides what this user may see. */
 internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listener {
     val screens = mutableListOf<Screen>()
@@ -26,16 +28,19 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
     private var reactions = emptyMap<String, Long>()
     private var reactionsEpoch = ""
     private var hasShadows = false
+
+    /** Collectors of events read this on their own threads. */
+    @Volatile
     private var hiddenUsers = emptySet<String>()
 
     /** Adds a screen, which begins with what the others already have. The edge sends the recent messages only once. */
     fun add(screen: Screen) {
-        screen.list.isHidden = ::isHidden
+        screen.live.isHidden = ::isHidden
 
         val position = reader.seq
-        val longest = screens.maxByOrNull { it.list.textCount }
+        val longest = screens.maxByOrNull { it.live.textCount }
         if (longest != null && position != null) {
-            screen.list.copy(longest.list, screen.recent, position)
+            screen.live.copy(longest.live, screen.recent, position)
             screen.position = position
         }
         screens += screen
@@ -81,6 +86,9 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
 
     fun emit(event: RoomEvent) = screens.forEach { it.emit(event) }
 
+    /** Lets history complete the lists that have become short. */
+    fun refill(wait: Long = 0) = screens.forEach { it.onIncomplete(wait) }
+
     /** Notes an entry that the server has sent to this user. */
     fun saw(entry: Message) {
         viewer.sawMessage(entry)
@@ -96,7 +104,7 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         if (hiddenUsers == previous) return
 
         val added = hiddenUsers - previous
-        screens.forEach { it.list.regroup() }
+        screens.forEach { screen -> screen.restoring { screen.lists.forEach { it.regroup() } } }
         if (added.isNotEmpty() && reader.seq != null) emit(RoomEvent.Removed(null) { it.sender in added })
     }
 
@@ -105,19 +113,20 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         if (!hasShadows) return
         hasShadows = false
 
-        screens.forEach { it.list.removeIf(Message::isShadow) }
+        screens.flatMap { it.lists }.forEach { it.removeIf(Message::isShadow) }
         emit(RoomEvent.Removed(null, Message::isShadow))
     }
 
     override fun onEntry(entry: Message, isLive: Boolean) {
         saw(entry)
-        for (screen in screens) {
-            screen.position = entry.seq
-            screen.list.add(entry)
-        }
+        screens.forEach { it.add(entry) }
 
         if (entry.isVisible && !isHidden(entry)) emit(RoomEvent.Received(entry, isLive))
-        if (entry.isRetraction) emit(RoomEvent.Removed(entry, entry::removes))
+        if (!entry.isRetraction) return
+
+        // All viewers get the retraction at once, so they must not all read history at once.
+        emit(RoomEvent.Removed(entry, entry::removes))
+        refill(wait = between(0, MAX_REFILL_WAIT))
     }
 
     // A missing message may have retracted an earlier one, so the list starts again. A sample has all retractions.
@@ -129,10 +138,7 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         emit(gap)
     }
 
-    override fun onStart(seq: Long) = screens.forEach { screen ->
-        screen.list.restart(seq)
-        screen.position = seq - 1
-    }
+    override fun onStart(seq: Long) = screens.forEach { it.restart(seq) }
 
     /** Returns null if the push leaves the rights as they are. Old edges send only a role. */
     private fun rightsOf(push: Json): Rights? =

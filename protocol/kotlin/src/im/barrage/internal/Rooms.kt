@@ -2,6 +2,7 @@ package im.barrage.internal
 
 import im.barrage.BarrageException
 import im.barrage.ErrorCode
+import im.barrage.TokenRefusedException
 
 /** The rooms of a client, and the connection and the outbox that they share. */
 internal class Rooms(
@@ -66,7 +67,7 @@ internal class Rooms(
         for (membership in memberships.values) {
             membership.view.applyIgnored()
             membership.show()
-            membership.refill()
+            membership.view.refill()
         }
     }
 
@@ -84,7 +85,10 @@ internal class Rooms(
     // A refused client keeps its rooms, because `reconnect` returns to them.
     override fun onClosed(error: BarrageException) {
         outbox.close(error)
-        memberships.values.forEach { it.lose(error) }
+        for (membership in memberships.values) {
+            if (error is TokenRefusedException) membership.signedOut()
+            membership.lose(error)
+        }
     }
 
     override fun onFrame(frame: Json) {

@@ -17,12 +17,19 @@ private const val MAX_SCENE_DELAY = 2_000L
 internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wantsReactions: Boolean) {
     private class Queued(val event: RoomEvent, val time: Long)
 
-    val list = MessageList(keep)
+    val live = MessageList(keep)
+
+    /** While the app has paused the list, a copy of it that takes no new messages. */
+    private var paused: MessageList? = null
+
+    val shown: MessageList get() = paused ?: live
+    val lists: List<MessageList> get() = listOfNotNull(live, paused)
+
     val messages = MutableStateFlow(emptyList<Message>())
     val state = MutableStateFlow(RoomState())
 
-    /** Called when the list may lack recent messages that history has. */
-    var onIncomplete: () -> Unit = {}
+    /** Called when the list may lack recent messages that history has, with the time to wait before reading them. */
+    var onIncomplete: (Long) -> Unit = {}
     var isLeft = false
         private set
 
@@ -40,10 +47,38 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
                 replay(queue)
                 if (isLeft) queue.close() else collectors += queue
             }
-            for (queued in queue) emit(aged(queued))
+            for (queued in queue) current(queued)?.let { emit(it) }
         } finally {
             loop.post { collectors -= queue }
         }
+    }
+
+    fun add(entry: Message) {
+        position = entry.seq
+        live.add(entry)
+        if (!entry.isVisible) paused?.add(entry)
+    }
+
+    /** Starts the list again at [seq]. That also ends a pause. */
+    fun restart(seq: Long) {
+        position = seq - 1
+        lists.forEach { it.restart(seq) }
+        paused = null
+    }
+
+    fun setPaused(isPaused: Boolean) {
+        if (isPaused == (paused != null)) return
+        paused = if (isPaused) live.clone() else null
+        if (!isPaused) live.shrink()
+    }
+
+    /** Tells the collectors of the earlier messages that [change] adds to the list. */
+    fun restoring(change: () -> Unit) {
+        val before = live.messages.toSet()
+        change()
+
+        val added = live.messages.filter { it !in before }
+        if (added.isNotEmpty()) emit(RoomEvent.Restored(added))
     }
 
     /** Keeps an event for the next [show]. */
@@ -53,7 +88,10 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
 
     /** Shows the app the result of a frame. The events come last, because their collectors may read the list and the state. */
     fun show(roomState: RoomState) {
-        messages.value = list.messages
+        // An empty list cannot be scrolled, so the app would never end its pause.
+        if (shown.textCount == 0) paused = null
+
+        messages.value = shown.messages
         state.value = roomState
 
         collectors.forEach(::deliver)
@@ -80,7 +118,7 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     }
 
     private fun replay(queue: Channel<Queued>) {
-        val delivered = list.messages.filter { it.seq <= position }.takeLast(MAX_BACKLOG / 2)
+        val delivered = live.messages.filter { it.seq <= position }.takeLast(MAX_BACKLOG / 2)
         delivered.forEach { queue.trySend(Queued(RoomEvent.Received(it, isLive = false), loop.now)) }
     }
 
@@ -88,9 +126,14 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
         while (queue.tryReceive().isSuccess) continue
     }
 
-    private fun aged(queued: Queued): RoomEvent {
+    /** Returns what is left of an event that has waited for its collector. This runs on the collector's thread. */
+    private fun current(queued: Queued): RoomEvent? {
         val event = queued.event
-        val isStale = loop.now - queued.time > MAX_SCENE_DELAY
-        return if (event is RoomEvent.Received && isStale) RoomEvent.Received(event.message, isLive = false) else event
+        return when {
+            event !is RoomEvent.Received -> event
+            live.isHidden(event.message) -> null
+            loop.now - queued.time > MAX_SCENE_DELAY -> RoomEvent.Received(event.message, isLive = false)
+            else -> event
+        }
     }
 }

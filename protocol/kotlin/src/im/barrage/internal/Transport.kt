@@ -1,5 +1,9 @@
 package im.barrage.internal
 
+import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.delay
+import kotlinx.coroutines.launch
 import kotlinx.coroutines.suspendCancellableCoroutine
 import okhttp3.Call
 import okhttp3.Callback
@@ -17,6 +21,7 @@ import kotlin.coroutines.resumeWithException
 
 private const val MAX_DISCOVERY_BYTES = 1L shl 20
 private const val NORMAL_CLOSURE = 1000
+private const val CLOSE_TIMEOUT = 1_000L
 
 /** What the client needs of the network. */
 internal interface Transport {
@@ -43,8 +48,11 @@ internal interface Socket {
 }
 
 /** Uses the TLS settings, proxy, DNS and interceptors of [base]. */
-internal class OkHttpTransport(base: OkHttpClient) : Transport {
-    private val http = base.newBuilder()
+internal class OkHttpTransport(private val base: OkHttpClient?) : Transport {
+    // A new client loads the trusted certificates, which is too slow for the app's main thread.
+    private val http by lazy(::newClient)
+
+    private fun newClient(): OkHttpClient = (base?.newBuilder() ?: OkHttpClient.Builder())
         // A WebSocket holds a place in the dispatcher, which the app's own requests need. Idle threads must not keep a program alive.
         .dispatcher(Dispatcher(Executors.newCachedThreadPool { task -> Thread(task, "Barrage").apply { isDaemon = true } }))
         // A pooled connection may belong to a network that the device has left.
@@ -87,9 +95,15 @@ internal class OkHttpTransport(base: OkHttpClient) : Transport {
             socket.send(text)
         }
 
-        // A closing handshake would wait for the opening one.
         override fun close() {
-            if (!isOpen || !socket.close(NORMAL_CLOSURE, null)) socket.cancel()
+            // A closing handshake would wait for the opening one.
+            if (!isOpen || !socket.close(NORMAL_CLOSURE, null)) return socket.cancel()
+
+            // On a dead connection, OkHttp would keep the socket and a thread for a minute.
+            CoroutineScope(Dispatchers.Default).launch {
+                delay(CLOSE_TIMEOUT)
+                socket.cancel()
+            }
         }
 
         override fun onOpen(webSocket: WebSocket, response: Response) {
