@@ -22,9 +22,11 @@ run("tar", "-xzf", run("npm", "pack", "--silent", sdk), "--strip-components=1", 
 const { name, exports } = require(join(installed, "package.json"));
 const entries = Object.keys(exports).map((path) => name + path.slice(1));
 
+// By default the preset keeps classes, for Hermes V1. npm has only an earlier Hermes that can run code, and that has no classes.
+const preset = [require.resolve("@react-native/babel-preset"), { unstable_transformProfile: "default" }];
 const files = {
   "package.json": "{}",
-  "babel.config.json": JSON.stringify({ presets: [require.resolve("@react-native/babel-preset")] }),
+  "babel.config.json": JSON.stringify({ presets: [preset] }),
   "index.js": [...entries, "./app"].map((entry) => `import "${entry}";\n`).join(""),
 };
 for (const [file, text] of Object.entries(files)) fs.writeFileSync(join(project, file), text);
