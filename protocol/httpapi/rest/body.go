@@ -180,13 +180,14 @@ func fitMembers(members map[string]any, t reflect.Type, path string) (err error)
 
 // mistake says what is wrong with one value, for people who do not know the types of this program.
 func mistake(err error) string {
+	// This comes first, because an UnmarshalTypeError wraps it.
+	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
+		return "must be bytes in base64"
+	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		// wrong.Value is "array", "string" or "number 1.5", for example. These become "a list", "a string" and "1.5".
 		got := strings.NewReplacer("a array", "a list", "a object", "an object", "a number ", "").Replace(fmt.Sprintf("a %.40s", wrong.Value))
 		return fmt.Sprintf("must be %s, not %s", typeName(wrong.Type), got)
-	}
-	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
-		return "must be bytes in base64"
 	}
 	return "is not valid: " + err.Error()
 }

@@ -85,7 +85,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		{"/rooms/a?limit[]=1", `{"text":"hi"}`, `unknown parameter "limit[]"`},
 		{"/rooms/a?name[0]=a&name[2]=c", `{"text":"hi"}`, `unknown parameter "name[2]"`},
 		{"/rooms/a", `[]`, "it must be an object, not a list"},
-		{"/rooms/a", `{"text":"hi","data":"?"}`, "base64"},
+		{"/rooms/a", `{"text":"hi","data":"?"}`, "data must be bytes in base64"},
 		{"/rooms/a", `{"text":"hi"} {}`, "more after the JSON object"},
 		{"/rooms/a", `{"text":"hi"}}`, "more after the JSON object"},
 		{"/rooms/a", `{"text":{}}`, "text must be a string, not an object"},
