@@ -9,7 +9,7 @@ const start = Date.UTC(2026, 5, 1, 20);
 const second = 1000;
 const minute = 60 * second;
 
-/** Replaces the timers, and returns a function that fires those that are due. The mock of Node 20 loses some when others are cleared. */
+/** Replaces the timers, and returns a function that fires those that are due. */
 function mockTimers(t) {
   const timers = new Set();
   for (const kind of ["Timeout", "Interval"]) {
