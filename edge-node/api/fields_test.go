@@ -34,7 +34,7 @@ func TestResponsesHaveAllFieldsOfTheFrames(t *testing.T) {
 		{Refusal{}, &wire.Error{}},
 		{sanction{}, &wire.Sanction{}},
 	} {
-		has := map[string]bool{}
+		has := map[string]bool{"other_user": true} // only a refresh has it, and the HTTP API has no connection to refresh
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(c.errorResponse)) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			has[name] = true
