@@ -1,5 +1,5 @@
-// A Chromium whose tabs live as a user's do: they are hidden behind one another, freeze, and rest in the back/forward cache. The
-// defaults of Playwright keep every page visible.
+// A Chromium whose tabs live as a user's do: they are hidden behind one another, freeze, and rest in the back/forward cache. So it
+// is driven by Puppeteer, without that one's flags: Playwright keeps every page visible.
 import { spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { createRequire } from "node:module";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { chromiumFlags, chromiumPath } from "../../../../fleet/test/e2e/web/harness.mjs";
 
 const e2e = new URL("../../../../fleet/test/e2e/web/package.json", import.meta.url);
-const { chromium } = createRequire(e2e)("playwright-core");
+const { connect } = createRequire(e2e)("puppeteer-core");
 
 export async function launch() {
   const profile = await mkdtemp(join(tmpdir(), "barrage-life-"));
@@ -35,9 +35,9 @@ export async function launch() {
       if (found) done(found[1]);
     });
   });
-  const browser = await chromium.connectOverCDP(address, { noDefaults: true });
+  const browser = await connect({ browserWSEndpoint: address, defaultViewport: null });
   return {
-    context: browser.contexts()[0],
+    context: browser.defaultBrowserContext(),
     async close() {
       await browser.close().catch(() => {});
       child.kill();

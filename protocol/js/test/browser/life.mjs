@@ -81,7 +81,7 @@ const complete = async (page) => {
   return all;
 };
 const cdp = async (page, method, params) => {
-  const session = await context.newCDPSession(page);
+  const session = await page.createCDPSession();
   return { then: undefined, result: await session.send(method, params), session };
 };
 const holder = async (pages) => {
@@ -117,11 +117,11 @@ const step = async (what, run) => {
   } catch (error) {
     failed++;
     console.log(`not ok - ${what}\n${error.stack}\n# ${server.connections} connections`);
-    for (const page of context.pages().slice(1)) await tell(page).catch(() => {});
+    for (const page of (await context.pages()).slice(1)) await tell(page).catch(() => {});
   }
   server.up();
   bob.leave();
-  for (const page of context.pages().slice(1)) await page.close().catch(() => {});
+  for (const page of (await context.pages()).slice(1)) await page.close().catch(() => {});
 };
 
 await step("in the background messages keep coming, on the same connection", async () => {
@@ -192,7 +192,7 @@ await step("back and forward: the page comes out of the cache and goes on", asyn
   await ada.goto(`${server.url}/elsewhere`);
   await until(() => server.connections === 0, "the connection is closed");
   await bob.publish("while away");
-  await ada.goBack({ waitUntil: "commit" });
+  await ada.goBack();
   await until(() => ada.evaluate(() => globalThis.life?.includes(true)), "the page was in the cache");
   await has(ada, "while away");
   await complete(ada);
@@ -257,7 +257,7 @@ await step("the tab with the connection rests in the back/forward cache: the oth
   await first.goto(`${server.url}/elsewhere`);
   await bob.publish("while away");
   await has(tabs[0] === first ? tabs[1] : tabs[0], "while away");
-  await first.goBack({ waitUntil: "commit" });
+  await first.goBack();
   await until(() => first.evaluate(() => globalThis.life?.includes(true)), "the page was in the cache");
   for (const tab of tabs) {
     await has(tab, "while away");
@@ -289,7 +289,7 @@ await step("the tab with the connection is frozen, another crashes: the others t
   const crashed = await holder(tabs);
   tabs.splice(tabs.indexOf(crashed), 1);
   void cdp(crashed, "Page.crash").catch(() => {});
-  await new Promise((done) => crashed.on("crash", done));
+  await new Promise((done) => crashed.on("error", done));
   await after("after the crash");
   await session.send("Page.setWebLifecycleState", { state: "active" });
   tabs.push(frozen);
