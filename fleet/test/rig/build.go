@@ -52,8 +52,9 @@ func build(tags []string) (string, error) {
 	all := strings.Join(append(inherited, tags...), ",")
 	cmd := exec.Command("go", "build", "-C", root, "-ldflags=-w", "-tags="+all, "-o", path, ".") //nolint:noctx // shared by all callers
 
-	// The program ships without cgo. Under the race detector, the build would inherit it, and compile most packages again.
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
+	// The program ships without cgo and without experiments. Under the race detector, the build would inherit both,
+	// and compile most packages again.
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=")
 
 	out, err = cmd.CombinedOutput()
 	if err != nil {

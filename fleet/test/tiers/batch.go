@@ -116,7 +116,7 @@ func (b *batch) goCommand(ctx context.Context, args ...string) *exec.Cmd {
 	switch {
 	case b.race:
 		cmd.Args = append(cmd.Args, raceFlags()...)
-		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=1")
+		cmd.Env = append(cmd.Environ(), raceEnvironment...)
 	case b.selection.quick.usesDevBuild():
 		cmd.Args = append(cmd.Args, "-tags=grpcnotrace,"+devTag)
 	}

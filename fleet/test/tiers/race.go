@@ -63,6 +63,15 @@ var uninstrumented = []string{
 	"sigs.k8s.io/kustomize/...",
 }
 
+// raceEnvironment is what a build for the race detector needs besides its flags.
+var raceEnvironment = []string{
+	"CGO_ENABLED=1",
+
+	// In an uninstrumented package, the compiler would call special allocators for small objects. Those do not
+	// tell the detector that the memory is new, so it would report a race with whoever had that memory before.
+	"GOEXPERIMENT=nosizespecializedmalloc",
+}
+
 // raceFlags returns the build flags for the race detector.
 func raceFlags() []string {
 	// The detector needs cgo, and with cgo Pebble would use the C implementation of zstd. The tag pebblegozstd
