@@ -68,7 +68,7 @@ func (m Moved) Has(wave int, cluster string) bool {
 type Observation struct {
 	Known bool
 	Why   string // why the state is not known
-	Held  bool   // it is not known because a person has suspended something
+	Held  bool   // it is not known because a person has suspended something, or has edited its rendered files
 	Parts []Part
 	Gate  Gate
 

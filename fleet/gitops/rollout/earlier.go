@@ -92,12 +92,11 @@ func (r *Repo) Current(folder string) (m Moved, err error) {
 
 // Revisions returns a commit and the later ones at which folders are the same apart from raised capacity, as Flux names them.
 func (r *Repo) Revisions(commit string, folders []string) (list []string, err error) {
-	revision := func(commit string) string { return r.Branch + "@sha1:" + commit }
-	list = []string{revision(commit)}
+	list = []string{r.revision(commit)}
 
 	reference := commit // the newest commit that has given the folders an accepted content
 	for _, c := range r.commitsAfter(commit) {
-		if slices.ContainsFunc(r.raises, func(o raise) bool { return o.commit == c && slices.Contains(list, revision(o.parent)) }) {
+		if slices.ContainsFunc(r.raises, func(o raise) bool { return o.commit == c && slices.Contains(list, r.revision(o.parent)) }) {
 			reference = c
 		}
 
@@ -106,11 +105,14 @@ func (r *Repo) Revisions(commit string, folders []string) (list []string, err er
 			return nil, err
 		}
 		if same {
-			list = append(list, revision(c))
+			list = append(list, r.revision(c))
 		}
 	}
 	return list, nil
 }
+
+// revision returns Flux's name for a commit of the clusters' branch.
+func (r *Repo) revision(commit string) string { return r.Branch + "@sha1:" + commit }
 
 // commitsAfter returns the commits of the branch that are not in the history of a commit, the oldest first.
 func (r *Repo) commitsAfter(commit string) (later []string) {

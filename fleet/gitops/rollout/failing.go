@@ -102,7 +102,7 @@ func (p Part) failingFor(countFrom, now time.Time) time.Duration {
 }
 
 // setUnsuspended sets since when each cluster has been known, not suspended, and not waiting for a Secret.
-func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[string]Observation {
+func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) {
 	if j.unsuspended == nil {
 		j.unsuspended = map[string]time.Time{}
 	}
@@ -115,5 +115,4 @@ func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[str
 		o.UnsuspendedSince = j.unsuspended[c]
 		seen[c] = o
 	}
-	return seen
 }

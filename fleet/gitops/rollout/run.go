@@ -248,7 +248,9 @@ func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits 
 	}
 
 	now := j.Now()
-	seen := j.setUnsuspended(j.Observe(ctx, moved), now)
+	seen := j.Observe(ctx, moved)
+	j.holdEdited(plan, moved, seen)
+	j.setUnsuspended(seen, now)
 	j.setFailing(seen, now)
 
 	// Flux refuses an unsigned commit on top of ours. That is no fault of the change, and our next commit ends it.

@@ -38,7 +38,7 @@ func (w *world) look(ctx context.Context, _ []Moved) map[string]Observation {
 			p.Ready, p.Failed, p.Applied, p.Message = false, true, "main@sha1:before", "0 of 3 pods are ready"
 			p.MayPass = w.mayPass
 		}
-		seen[c] = Observation{Known: true, Parts: []Part{p}, Gate: Gate{Known: true}}
+		seen[c] = Observation{Known: true, Parts: []Part{p}, Gate: Gate{Known: true}, Fetched: "main@sha1:" + head}
 		if w.beforeTag[c] {
 			seen[c] = Observation{Why: "no route to host"}
 		}
