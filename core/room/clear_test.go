@@ -61,13 +61,13 @@ func (s *site) wantRecords(want string) {
 }
 
 // withSettingsOf restores the history of a site, with the settings of a later state.
-func (s *site) withSettingsOf(newer *site) *site {
+func (s *site) withSettingsOf(newer *site, erasures ...*rpc.Erasure) *site {
 	s.t.Helper()
 	r := newReplica()
 	r.index = newer.index + 1000
 	restore := &room.Restore{ID: 1, Store: &r.store, Index: r.index, OldIndex: s.index, NewerSettings: true, NowMS: newer.now}
 	err := errors.Join(machine.All(&s.store, restore.AddHistory), r.store.Commit(), room.EachSetting(&newer.store, restore.AddSetting), r.store.Commit())
-	if err = errors.Join(err, restore.Finish(nil, nil)); err != nil {
+	if err = errors.Join(err, restore.Finish(erasures, nil)); err != nil {
 		s.t.Fatal(err)
 	}
 	r.reload(s.t)

@@ -3,7 +3,6 @@ package room
 import (
 	"github.com/barrage-im/barrage/core/room/audit"
 	"github.com/barrage-im/barrage/core/room/outbox"
-	"github.com/barrage-im/barrage/core/room/txn"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/addition"
@@ -38,8 +37,7 @@ func (h *clearer) clear(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return h.deleter.clearRoom(m, res)
 	}
 
-	byRestore := m.Rank == uint32(rpc.Rank_OPERATOR) && m.Actor == txn.RestoreActor
-	if rpc.IsTrack(h.rooms.policies.Match(m.Room).Policy, m.Room) && !byRestore {
+	if rpc.IsTrack(h.rooms.policies.Match(m.Room).Policy, m.Room) && !h.tx.Restoring {
 		res.Detail = "this room is a track, whose comments are read by their position, so it cannot be cleared; retract or purge comments, or have the room deleted"
 		return protocol.Forbidden
 	}
@@ -56,7 +54,7 @@ func (h *clearer) clear(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	}
 
 	// A restore has the pin from after the clearing that it repeats.
-	hadPin := !byRestore && h.settings.UnpinUnlessLocked(m.Room)
+	hadPin := !h.tx.Restoring && h.settings.UnpinUnlessLocked(m.Room)
 
 	res.Duplicate = !hadMessages && !hadPin
 	if !res.Duplicate {

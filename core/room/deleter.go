@@ -191,11 +191,10 @@ func (h *deleter) eraseUser(body []byte, lastSplit uint64) protocol.Code {
 	return code
 }
 
-// hasCopiesBefore reports whether a pin or a review queue has a text of an erased user from before the erasure.
+// hasCopiesBefore reports whether a pin or a review queue has a text of an erased user from before the current erasure.
 func (h *deleter) hasCopiesBefore(e *rpc.Erasure) (found bool) {
 	note := func(name string, timeMS int64) {
-		beforeErasure := e.TimeMs == 0 || timeMS <= e.TimeMs
-		if beforeErasure && protocol.MatchPattern(e.Rooms, name) {
+		if h.tx.Erases(timeMS) && protocol.MatchPattern(e.Rooms, name) {
 			found = true
 		}
 	}

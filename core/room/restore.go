@@ -159,6 +159,7 @@ func (rs *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion
 	if err := rs.shard.Load(rs.Store); err != nil {
 		return err
 	}
+	rs.shard.tx.Restoring = true
 
 	planDeletions := func() error { return rs.planDeletions(deletions) }
 	steps := []func() error{
@@ -328,6 +329,7 @@ func (rs *Restore) erase(erasures []*rpc.Erasure) error {
 	byUser := map[string][]*rpc.Erasure{}
 	for _, e := range erasures {
 		byUser[e.User] = append(byUser[e.User], e)
+		s.tx.ErasedAtMS = e.TimeMs
 
 		// Webhook events are kept for at most MaxEventAgeMS, so none of them is from before an older erasure.
 		eventsMayHaveName := s.outbox.Enabled() && (e.TimeMs == 0 || e.TimeMs >= s.tx.WallTimeMS()-int64(rpc.MaxEventAgeMS))

@@ -156,20 +156,27 @@ func (h *retractor) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 
 // retractCopies removes the copies of a retracted message from view. If a moderator has retracted it, that also
 // decides its reports. If its author has, the reports keep waiting: otherwise authors could escape review by
-// deleting a message.
+// deleting a message. A restore does not know who has retracted it, so it leaves them waiting too.
 func (h *retractor) retractCopies(r *room, m *rpc.Moderate) {
 	h.settings.Unpin(r.log.Name(), func(pin *wire.Message, createdIn int64) bool { return pin.Seq == m.Seq && createdIn == r.log.Created })
-	if r.reviewed && m.Action != rpc.ActionRetractOwn {
+	if r.reviewed && m.Action != rpc.ActionRetractOwn && !h.tx.Restoring {
 		h.reviews.DenyReport(m, r.log.Created)
 	}
 }
 
 // purgeCopies removes a user's pinned message and the user's texts in the queue. It also withdraws the user's reports,
-// except in an erasure, which does not mean that they were abusive.
+// except in an erasure, which does not mean that they were abusive. A restore cannot tell a purge from an erasure, so it
+// withdraws none.
 func (h *retractor) purgeCopies(m *rpc.Moderate) {
-	h.settings.Unpin(m.Room, func(pin *wire.Message, _ int64) bool { return pin.Sender == m.User })
+	r := h.rooms.get(m.Room)
+	h.settings.Unpin(m.Room, func(pin *wire.Message, createdIn int64) bool {
+		// A restore purges only the history that it has. Newer settings may have a pin from after the original purge.
+		inHistory := r != nil && createdIn == r.log.Created
+		return pin.Sender == m.User && (inHistory || !h.tx.Restoring)
+	})
+
 	h.reviews.Purge(m)
-	if h.tx.Level >= rpc.LevelModeration && !m.Erasure {
+	if h.tx.Level >= rpc.LevelModeration && !m.Erasure && !h.tx.Restoring {
 		// Nobody may silence reports about themselves or their superiors.
 		h.reviews.Withdraw(m, func(author string) bool {
 			return author == m.Actor || h.checkRank(m, rights.Remove, author, &rpc.Result{}) != protocol.OK

@@ -56,10 +56,10 @@ func (q *Queues) Purge(m *rpc.Moderate) {
 	q.EachTextOf(m.User, m.Room, func(_ string, stored *rpc.StoredReview) { q.eraseText(m, stored) })
 }
 
-// PurgeAll is Purge for all names that match a pattern, also those without a room.
+// PurgeAll is Purge for an erasure. It covers all names that match a pattern, also those without a room.
 func (q *Queues) PurgeAll(user, pattern string) {
 	q.EachTextOf(user, "", func(name string, stored *rpc.StoredReview) {
-		if protocol.MatchPattern(pattern, name) {
+		if protocol.MatchPattern(pattern, name) && q.tx.Erases(stored.Item.TimeMs) {
 			q.eraseText(&rpc.Moderate{Room: name, Actor: erasureActor, User: user}, stored)
 		}
 	})

@@ -152,11 +152,11 @@ func (s *Store) DetachPin(name string) {
 	s.tx.WriteMessage(settingsKey(name), stored)
 }
 
-// UnpinAll removes a user's pinned messages from the names that match a pattern.
+// UnpinAll removes an erased user's pinned messages from the names that match a pattern.
 func (s *Store) UnpinAll(user, pattern string) {
 	for _, name := range s.PinsOf(user) {
 		if protocol.MatchPattern(pattern, string(name)) {
-			s.Unpin(string(name), func(*wire.Message, int64) bool { return true })
+			s.Unpin(string(name), func(pin *wire.Message, _ int64) bool { return s.tx.Erases(pin.TimeMs) })
 		}
 	}
 }

@@ -31,6 +31,11 @@ type Tx struct {
 	// Urgent is set if all writes must be in the store before the next entry, because that may read them.
 	Urgent bool
 
+	// A restore sets these fields, because the removals that it repeats must spare what came after their originals. They
+	// are zero for the entries of a log.
+	Restoring  bool
+	ErasedAtMS int64 // the wall-clock time of the erasure that is being repeated; 0: it covers everything
+
 	Key, Value []byte // scratch buffers for one write
 
 	err     error
@@ -42,6 +47,9 @@ func (tx *Tx) WallTimeMS() int64 { return tx.Clock.WallTimeMS(tx.Time) }
 
 // Expired reports whether a deadline has passed. 0 is no deadline.
 func (tx *Tx) Expired(deadline int64) bool { return deadline != 0 && tx.Time > deadline }
+
+// Erases reports whether the current erasure covers a text from this wall-clock time.
+func (tx *Tx) Erases(wallMS int64) bool { return tx.ErasedAtMS == 0 || wallMS <= tx.ErasedAtMS }
 
 // Put stores a value that the caller also keeps in memory. See Write for other values.
 func (tx *Tx) Put(key, content []byte) { keyspace.Put(tx.Batch, key, content) }
