@@ -6,6 +6,7 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
+	"github.com/barrage-im/barrage/protocol/token/verify"
 )
 
 type disconnectIn struct {
@@ -22,7 +23,9 @@ func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*service.Discon
 
 	// Lower roles sign out chat users, who may have the same name as an admin or a script.
 	caller, _ := ctx.Value(callerKey{}).(*access.Caller)
-	d := service.Disconnection{User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS, Staff: caller.Role == access.Admin}
+	d := service.Disconnection{
+		User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS, Staff: caller.Role == access.Admin, Leeway: verify.DefaultLeeway,
+	}
 	out, err := service.DisconnectUser(ctx, a.core, d)
 	if err != nil {
 		return nil, err

@@ -43,16 +43,15 @@ func EraseUser(ctx context.Context, core rpc.OperatorClient, e Erasure) (Erased,
 	return page, callError(res, err)
 }
 
-// issuerLeeway is how far the clock of the token issuer may be behind. It is the default
-// of the edges' auth.leeway.
-const issuerLeeway = 30 * time.Second
-
 // A Disconnection is the argument of DisconnectUser.
 type Disconnection struct {
 	User, Reason string
 	Revoke       bool  // also refuse the user's tokens
-	BeforeMS     int64 // with Revoke: those issued before this time; 0: issuerLeeway ago
+	BeforeMS     int64 // with Revoke: those issued before this time; 0: Leeway ago, by core's clock
 	Staff        bool  // with Revoke: also refuse the admin tokens and sessions of that name, up to now
+
+	// Leeway is how far the clock of the token issuer may be behind. The tokens of that span stay valid.
+	Leeway time.Duration
 }
 
 // Disconnected is the outcome of DisconnectUser.
@@ -73,7 +72,7 @@ func DisconnectUser(ctx context.Context, core rpc.OperatorClient, d Disconnectio
 	// Core starts to count later, so a revocation lasts at least until then.
 	until := time.Now().Add(rpc.RevokeFor)
 	res, err := core.DropUser(ctx, &rpc.DisconnectUser{
-		User: d.User, Reason: d.Reason, Revoke: d.Revoke, BeforeMs: d.BeforeMS, LeewayMs: uint32(issuerLeeway.Milliseconds()),
+		User: d.User, Reason: d.Reason, Revoke: d.Revoke, BeforeMs: d.BeforeMS, LeewayMs: uint32(d.Leeway.Milliseconds()),
 		Staff: d.Revoke && d.Staff,
 	})
 	if err := callError(res, err); err != nil {

@@ -68,3 +68,26 @@ func TestDisconnectDoesNotClaimThatTheUserWasConnected(t *testing.T) {
 		}
 	}
 }
+
+// revocations is a core node that passes on its requests to disconnect a user.
+type revocations struct {
+	rpc.UnimplementedOperatorServer
+	requests chan *rpc.DisconnectUser
+}
+
+func (r revocations) DropUser(_ context.Context, req *rpc.DisconnectUser) (*rpc.ControlResult, error) {
+	r.requests <- req
+	return &rpc.ControlResult{StaffRevoked: true}, nil
+}
+
+func TestDisconnectRevokesRecentTokens(t *testing.T) {
+	core := revocations{requests: make(chan *rpc.DisconnectUser, 1)}
+
+	if _, err := run(t, operatortest.Serve(t, core), "disconnect", "eve", "--revoke"); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := (<-core.requests).GetLeewayMs(); got != 0 {
+		t.Errorf("the tokens of the last %d ms stay valid, want none", got)
+	}
+}

@@ -18,6 +18,7 @@ type disconnectOptions struct {
 }
 
 // disconnect ends a user's connections. The operator's certificate ranks above all roles, so a revocation applies to staff too.
+// It has no leeway, because the token of somebody who has just arrived is only seconds old.
 func disconnect(ctx context.Context, c operator.Call, o *disconnectOptions) error {
 	out, err := service.DisconnectUser(ctx, c.Core, service.Disconnection{User: c.Args[0], Reason: o.Reason, Revoke: o.Revoke, Staff: true})
 	if err != nil {

@@ -158,7 +158,7 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "disconnect", Args: "USER", Summary: "End a user's connections, and revoke their tokens or console access", Group: moderation,
-				About:    "--revoke refuses the user's chat tokens that are more than 30 seconds old, and all console\nlinks, admin tokens and sessions that were issued to that name so far. New ones work.",
+				About:    "--revoke refuses the chat tokens, console links, admin tokens and sessions that were issued to\nthat name so far, by core's clock. New ones work.",
 				Examples: "barrage room disconnect ann\nbarrage room disconnect olga --revoke",
 				Action:   operator.Do(disconnectOptions{Options: plain}, disconnect),
 			},
