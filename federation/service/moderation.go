@@ -115,7 +115,7 @@ func checkModerate(m *rpc.Moderate) error {
 	err := protocol.CheckModerateCommand(&wire.Moderate{
 		Action: m.GetAction(), User: m.GetUser(), Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(), Item: m.GetItem(),
 	})
-	if err == nil && (isPattern || definition.Name == protocol.Clear) {
+	if err == nil && (isPattern || protocol.IsFeed(m.GetRoom()) || definition.Name == protocol.Clear) {
 		return rpc.CheckModerate(m)
 	}
 	return err

@@ -59,6 +59,8 @@ func CheckModerate(m *Moderate) error {
 		return action.ErrPurgeOption
 	case a.Name == protocol.Clear && protocol.IsFeed(m.GetRoom()):
 		return errors.New("a moderation feed cannot be cleared; give the name of the room")
+	case restrictsFeed(a, m):
+		return errors.New("a mute, a ban or slow mode in a moderation feed would stop nobody, and only hide their messages from moderators; give the name of the room")
 	}
 
 	switch a.Target {
@@ -92,6 +94,13 @@ func CheckModerate(m *Moderate) error {
 		}
 	}
 	return nil
+}
+
+// restrictsFeed reports whether a command gives a sanction or sets slow mode in a moderation feed. Lifting them is allowed,
+// because earlier releases have stored them. So are patterns, because control checks those when it applies its log.
+func restrictsFeed(a Action, m *Moderate) bool {
+	restricts := a.Duration == action.Sanction || a.Duration == action.SlowMode && m.GetDurationMs() != 0
+	return restricts && protocol.IsFeed(m.GetRoom()) && !IsPattern(m.GetRoom())
 }
 
 // Purges reports whether a moderation retracts everything that its user has written.

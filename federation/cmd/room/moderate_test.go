@@ -212,6 +212,7 @@ func TestModeratingRefusals(t *testing.T) {
 		{"settings", "lobby", "--raid", "--epoch", "2s"},
 		{"clear", "live:*"},
 		{"clear", "mod:lobby"},
+		{"ban", "mod:lobby", "ann"},
 		{"purge", "lobby"},
 		{"purge", "live:*", "ann"},
 		{"ban", "live:*", "ann", "--purge"},

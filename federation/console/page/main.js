@@ -1346,6 +1346,7 @@ var LENGTHS = {
   "": "Until it is lifted"
 };
 var moderate = (room, body) => change("POST", roomPath(room, "moderation"), body);
+var roomOf = (name) => name.replace(/^mod:(?!~)/, "");
 function reasonField() {
   const box = input({ maxlength: 200 });
   return { box, field: field("Reason", box, "Users can see it.") };
@@ -1362,7 +1363,8 @@ function retract(room, m, epoch) {
     action: { label: "Retract", danger: true, run }
   });
 }
-function purge(room, user) {
+function purge(roomOrFeed, user) {
+  const room = roomOf(roomOrFeed);
   const reason = reasonField();
   async function run() {
     await moderate(room, { action: "purge", user, reason: reason.box.value });
@@ -1412,7 +1414,8 @@ async function sanctionInSteps(room, { keep_longer, purge: purge2, ...terms }) {
   if (purge2) await moderate(room, { action: "purge", user, reason });
   return { kept };
 }
-function sanction(room, action, user) {
+function sanction(roomOrFeed, action, user) {
+  const room = roomOf(roomOrFeed);
   const { label, effect, done, length } = SANCTIONS[action];
   const who = input({ required: true, value: user });
   const lasts = select(LENGTHS);

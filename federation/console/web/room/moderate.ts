@@ -17,6 +17,9 @@ const LENGTHS = {
 
 export const moderate = (room: string, body: object) => change<{ kept?: boolean }>("POST", roomPath(room, "moderation"), body);
 
+/** A moderation feed shows what users did in its room, so that is where they are stopped. A hashed name hides the room. */
+const roomOf = (name: string) => name.replace(/^mod:(?!~)/, "");
+
 function reasonField() {
   const box = input({ maxlength: 200 });
   return { box, field: field("Reason", box, "Users can see it.") };
@@ -35,7 +38,8 @@ export function retract(room: string, m: Message, epoch?: string) {
   });
 }
 
-export function purge(room: string, user: string) {
+export function purge(roomOrFeed: string, user: string) {
+  const room = roomOf(roomOrFeed);
   const reason = reasonField();
   async function run() {
     await moderate(room, { action: "purge", user, reason: reason.box.value });
@@ -109,7 +113,8 @@ async function sanctionInSteps(room: string, { keep_longer, purge, ...terms }: T
 }
 
 /** Without a user, the dialog asks for one. */
-export function sanction(room: string, action: "mute" | "ban", user?: string) {
+export function sanction(roomOrFeed: string, action: "mute" | "ban", user?: string) {
+  const room = roomOf(roomOrFeed);
   const { label, effect, done, length } = SANCTIONS[action];
   const who = input({ required: true, value: user });
   const lasts = select(LENGTHS);

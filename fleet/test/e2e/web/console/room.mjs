@@ -155,4 +155,15 @@ await run(async () => {
     await says(line(messages, "the last word"), "hidden from viewers");
     assert.equal(await button(line(messages, "the last word"), "Pin").count(), 0);
   });
+  await step("a ban on the page of the moderation feed applies to its room", async () => {
+    await page.goto(`${url}#/rooms/mod:${room}`);
+    await says(page, `mod:${room}`);
+    await button(sanctions, "Ban a user").click();
+    await page.getByLabel("User id").fill("raider");
+    await button(dialog(page), "Ban").click();
+    await says(page, "User raider is banned");
+
+    const listed = await colleague("GET", "moderation");
+    assert.ok(listed.sanctions.some((s) => s.user === "raider"));
+  });
 });
