@@ -95,10 +95,11 @@ func decide(cfg Config, responses members.Responses) (*datadir.Member, error) {
 		}
 
 		// Control's leader checks this too. But by then the node would have stored an ID that a real replacement may get as well.
-		if err := claim.CheckName(cfg.Node, state, responses.Newest(state.GetCluster()).Running, cfg.Displace); err != nil {
+		running := responses.Newest(state.GetCluster()).Running
+		if err := claim.CheckName(cfg.Node, state, running, cfg.Displace); err != nil {
 			return nil, err
 		}
-		return joiner(cfg, state), nil
+		return joiner(cfg, state, running), nil
 	case len(unknown) > 0 && cfg.bootstraps():
 		return nil, fmt.Errorf("this node has no data, and creates a cluster only when every node in join has said that it has none either: %s", strings.Join(unknown, "; "))
 	case len(unknown) > 0:
@@ -144,8 +145,8 @@ func founder(cfg Config) *datadir.Member {
 	return m
 }
 
-// joiner returns the membership of a new node of an existing cluster.
-func joiner(cfg Config, state *rpc.ControlState) *datadir.Member {
+// joiner returns the membership of a new node of an existing cluster. running has the statuses of its members.
+func joiner(cfg Config, state *rpc.ControlState, running []*rpc.NodeStatus) *datadir.Member {
 	m := &datadir.Member{Node: members.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
 	m.Placed = state.GetLayout() != nil
 	if !m.Placed {
@@ -154,6 +155,14 @@ func joiner(cfg Config, state *rpc.ControlState) *datadir.Member {
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {
 			m.Members = append(m.Members, shards.BaseName(n.GetId()))
+		}
+	}
+
+	// The cluster may be a rehearsal. Edges and backup jobs can call any of its nodes, so each must know the source.
+	for _, member := range running {
+		if addresses := member.GetRestoredOver(); len(addresses) > 0 {
+			m.RestoredOver = addresses
+			m.JoinedRestored = true
 		}
 	}
 	return m

@@ -423,6 +423,19 @@ func TestRehearsalTakesNothingFromItsSource(t *testing.T) {
 		t.Errorf("the folder has %q, want only the source's backup", files)
 	}
 
+	// A node that joins the copy protects the source too, also after a restart.
+	joined := &node{cfg: c.config(3)}
+	joined.cfg.Join = []string{rehearsal.cfg.Advertise}
+	c.nodes = append(c.nodes, joined)
+	c.start(joined)
+	c.ready(joined)
+	c.restart(joined)
+	c.ready(joined)
+	if err := c.calls(joined, pki.Edge, "e", source); !strings.Contains(fmt.Sprint(err), "restored copy of your cluster") {
+		t.Errorf("an edge of the source calls the copy's second node: got %v, want a refusal", err)
+	}
+	refuses(t, "which is still running", c.backupOf(joined, "--out", backups)...)
+
 	newcomer := &node{cfg: c.config(2)}
 	newcomer.cfg.Join = []string{rehearsal.cfg.Advertise, production.cfg.Advertise}
 	c.nodes = append(c.nodes, newcomer)
@@ -442,6 +455,24 @@ func TestRehearsalTakesNothingFromItsSource(t *testing.T) {
 	production.kill(t)
 	await.Success(t, "the edge follows", func() error { return c.calls(rehearsal, pki.Edge, "e", source) })
 	offline(t, c.backupOf(rehearsal, "--out", backups)...)
+}
+
+// The source accepts no call from this copy, and the copy none from its edges. But they may share a backup location.
+func TestRehearsalWithItsOwnCAStoresNoBackupsBesideItsSource(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	production := startCluster(t, 1)
+	backups := t.TempDir()
+	offline(t, production.backupOf(production.nodes[0], "--out", backups)...)
+
+	c := startCluster(t, 0)
+	rehearsal := &node{cfg: c.config(1)}
+	c.nodes = append(c.nodes, rehearsal)
+	offline(t, "restore", "--from", backups, "--data", rehearsal.cfg.Data, "--advertise", "127.0.0.1:1", "--yes")
+	c.start(rehearsal)
+	c.ready(rehearsal)
+
+	refuses(t, "which is still running", c.backupOf(rehearsal, "--out", backups)...)
 }
 
 func dialFrom(ip string) func(context.Context, string) (net.Conn, error) {

@@ -71,33 +71,47 @@ func (p place) checkAtStart(ctx context.Context, ln net.Listener, log *slog.Logg
 }
 
 // checkRestore repeats the check of a restore when its node starts. The old cluster may have returned since, or have members that
-// the backup does not know, and the node may have another address than the restore was told.
+// the backup does not know, and the node may have another address than the restore was told. It also decides whether a node of
+// a restored cluster goes on protecting the old one: see claim.Source.
 func (p place) checkRestore(ctx context.Context) error {
 	if len(p.member.RestoredOver) == 0 {
 		return nil
 	}
 
-	addresses := slices.Clone(p.member.RestoredOver)
-	sourceRuns := false
-	for _, response := range p.ask(ctx, p.member.RestoredOver) {
-		if slices.Contains(p.member.RenewedFrom, response.State.GetCluster()) {
-			addresses = append(addresses, otherMembers(response.State, "")...)
-			sourceRuns = true
+	addresses := p.sourceAddresses(ctx)
+	tookOver := false
+	if !p.member.JoinedRestored {
+		if err := (claim.Restore{Address: p.address, Members: addresses}).Check(ctx, p.dial, p.cfg.Displace); err != nil {
+			return err
 		}
+		tookOver = slices.Contains(addresses, p.address)
 	}
-	slices.Sort(addresses)
-	addresses = slices.Compact(addresses)
 
-	if err := (claim.Restore{Address: p.address, Members: addresses}).Check(ctx, p.dial, p.cfg.Displace); err != nil {
-		return err
+	// A rehearsal may have a CA of its own, so this test must not need a certificate.
+	isRehearsal := !tookOver && len(claim.RunningAt(ctx, p.dial, addresses, p.member.RenewedFrom)) > 0
+	if err := ctx.Err(); err != nil {
+		return err // an interrupted probe does not show that the old cluster is gone
 	}
 
 	// Unless this is a rehearsal beside the old cluster, it has replaced that. Old nodes that return must not keep it from restarting.
 	p.member.RestoredOver = nil
-	if sourceRuns && !slices.Contains(addresses, p.address) {
+	if isRehearsal {
 		p.member.RestoredOver = addresses
 	}
 	return p.member.Write(p.cfg.Data)
+}
+
+// sourceAddresses returns the addresses of the old cluster's members: the stored ones, and those that its running members name.
+func (p place) sourceAddresses(ctx context.Context) []string {
+	addresses := slices.Clone(p.member.RestoredOver)
+	for _, response := range p.ask(ctx, p.member.RestoredOver) {
+		if slices.Contains(p.member.RenewedFrom, response.State.GetCluster()) {
+			addresses = append(addresses, otherMembers(response.State, "")...)
+		}
+	}
+
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
 }
 
 func (p place) ask(ctx context.Context, peers []string) members.Responses {

@@ -31,6 +31,7 @@ func (s *Server) status() *rpc.NodeStatus {
 		out.HoldsLevel = s.cfg.LevelPinnedBy()
 	}
 	out.OldFederation = s.oldFederation.running(time.Now())
+	out.RestoredOver = s.cfg.RestoredOver
 
 	for _, shard := range s.shards.All() {
 		st := shard.Status()

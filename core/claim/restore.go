@@ -30,7 +30,7 @@ func (r Restore) Check(ctx context.Context, dial dialer.Dial, override Override)
 		}
 		addresses = append(slices.Clip(addresses), r.Address)
 	}
-	running := runningAt(ctx, dial, addresses, nil)
+	running := RunningAt(ctx, dial, addresses, nil)
 
 	// An interrupted probe does not show that a member is gone.
 	if err := ctx.Err(); err != nil {
@@ -47,8 +47,8 @@ func (r Restore) Check(ctx context.Context, dial dialer.Dial, override Override)
 		r.Address, strings.Join(running, ", "), strings.Join(running, ","))}
 }
 
-// runningAt returns the sorted addresses at which a member of one of some clusters is running. Without any clusters, all count.
-func runningAt(ctx context.Context, dial dialer.Dial, addresses, clusters []string) (running []string) {
+// RunningAt returns the sorted addresses at which a member of one of some clusters is running. Without any clusters, all count.
+func RunningAt(ctx context.Context, dial dialer.Dial, addresses, clusters []string) (running []string) {
 	var mu sync.Mutex // guards running
 	var probes sync.WaitGroup
 	for _, address := range addresses {

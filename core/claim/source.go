@@ -20,8 +20,9 @@ const (
 
 var errProbing = errors.New("this is a restored copy of your cluster, and it is checking whether that still runs")
 
-// A Source is the cluster that a node was restored from, if the node has not taken the address of one of its members. The node
-// may be a rehearsal then. Edges may still know its address, for example that of a retired machine, and would follow it for good.
+// A Source is the cluster that a node's cluster was restored from, if the restore has not taken the address of one of its members.
+// It may be a rehearsal then. Edges may still know the node's address, for example that of a retired machine, and would follow
+// it for good.
 //
 // A Source probes only when it is asked, so a cluster that has moved for good does not keep dialling its old addresses.
 type Source struct {
@@ -66,7 +67,7 @@ func (s *Source) CheckGone() error {
 
 // Running probes the old cluster, and returns the addresses of its members that are running.
 func (s *Source) Running(ctx context.Context) []string {
-	return runningAt(ctx, s.dial, s.addresses, s.clusters)
+	return RunningAt(ctx, s.dial, s.addresses, s.clusters)
 }
 
 func (s *Source) probe() {

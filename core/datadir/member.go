@@ -34,8 +34,10 @@ type Member struct {
 	Placed      bool     `json:"placed,omitempty"` // the node began without room shards, because the cluster had a layout
 
 	// RestoredOver has the addresses of the old cluster's members, while that may still be running: see claim.Restore.
-	// Releases up to 0.5.0 ignore it.
+	// Releases up to 0.5.0 ignore it, and the next field too.
 	RestoredOver []string `json:"restored_over,omitempty"`
+	// JoinedRestored says that the node has RestoredOver from its peers. Its own directory was not restored.
+	JoinedRestored bool `json:"joined_restored,omitempty"`
 }
 
 // ReadMember reads the identity of a directory. The error wraps os.ErrNotExist if there is none.

@@ -6401,6 +6401,7 @@ type NodeStatus struct {
 	UptimeMs      uint64        `protobuf:"varint,62,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
 	LapsedRegions []string      `protobuf:"bytes,63,rep,name=lapsed_regions,json=lapsedRegions,proto3" json:"lapsed_regions,omitempty"` // whose last edge has lately lost its lease, instead of leaving
 	OldFederation []string      `protobuf:"bytes,64,rep,name=old_federation,json=oldFederation,proto3" json:"old_federation,omitempty"` // names of the federation processes that call this node, and understand a lower level
+	RestoredOver  []string      `protobuf:"bytes,65,rep,name=restored_over,json=restoredOver,proto3" json:"restored_over,omitempty"`    // addresses of the cluster that this one was restored from, if that ran when this node started
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6592,6 +6593,13 @@ func (x *NodeStatus) GetLapsedRegions() []string {
 func (x *NodeStatus) GetOldFederation() []string {
 	if x != nil {
 		return x.OldFederation
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetRestoredOver() []string {
+	if x != nil {
+		return x.RestoredOver
 	}
 	return nil
 }
@@ -8067,7 +8075,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\babstains\x187 \x01(\bR\babstains\x12\x1d\n" +
 	"\n" +
 	"applied_ms\x188 \x01(\x03R\tappliedMs\x12#\n" +
-	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\x91\a\n" +
+	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xb6\a\n" +
 	"\n" +
 	"NodeStatus\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x18\n" +
@@ -8097,7 +8105,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\fsilent_peers\x18= \x03(\v2\x1a.barrage.rpc.v1.SilentPeerR\vsilentPeers\x12\x1b\n" +
 	"\tuptime_ms\x18> \x01(\x04R\buptimeMs\x12%\n" +
 	"\x0elapsed_regions\x18? \x03(\tR\rlapsedRegions\x12%\n" +
-	"\x0eold_federation\x18@ \x03(\tR\roldFederationB\x11\n" +
+	"\x0eold_federation\x18@ \x03(\tR\roldFederation\x12#\n" +
+	"\rrestored_over\x18A \x03(\tR\frestoredOverB\x11\n" +
 	"\x0f_clock_ahead_msB\x13\n" +
 	"\x11_disk_spare_bytes\"C\n" +
 	"\n" +
