@@ -237,6 +237,31 @@ func TestReplacedNodeIsToldThatItWasRemoved(t *testing.T) {
 	eventually(t, "the node reports its removal", func() bool { return strings.Contains(fmt.Sprint(original.Ready()), "was removed") })
 }
 
+// Its replacement is running too, but the node must not be advised to displace that.
+func TestDisplacedNodeIsToldThatItWasRemoved(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	original := c.nodes[2]
+	replacement := c.namesake(original)
+	replacement.cfg.Displace = claim.Override{original.cfg.Advertise}
+	c.start(replacement)
+	c.expectVoters(c.nodes[0], c.nodes[1], replacement)
+
+	// At a new address, the node must ask the leader, however much of its removal its own log has.
+	original.kill(t)
+	original.cfg.Listen = "127.0.0.1:0"
+	c.start(original)
+
+	err := c.failure(original)
+	if !strings.Contains(err.Error(), "node n3 was removed") {
+		t.Errorf("got %v, want the refusal of a removed node", err)
+	}
+	if strings.Contains(err.Error(), "\n") {
+		t.Errorf("got %v, want only the leader's response", err)
+	}
+}
+
 // A clone of the leader asks the original to record its address, under the original's own ID.
 func TestCloneOfASingleNodeIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)

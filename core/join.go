@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barrage-im/barrage/core/claim"
+	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/protocol"
 )
 
@@ -69,11 +69,10 @@ func (c *Core) join(ctx context.Context, done func() bool) bool {
 
 		// A node is stray if, for a long time, it has had no leader and has found only another cluster. Then it gives up.
 		stray := strayTimer.observe(err, c.hasLeader(), time.Now())
-		refused := errors.Is(err, &protocol.Error{Code: protocol.Forbidden}) || errors.As(err, new(*claim.Conflict))
 		switch {
 		case ctx.Err() != nil:
 			return false
-		case stray, refused:
+		case stray, members.IsRefusal(err):
 			c.fail(classify(err))
 			return false
 		case err != nil && time.Since(logged) > logEvery:

@@ -120,8 +120,9 @@ func (p place) ask(ctx context.Context, peers []string) members.Responses {
 
 // checkName returns a claim.Conflict if a peer reaches another process under this node's name. startedMS identifies this process.
 func (p place) checkName(peer members.SeedResponse, startedMS int64) error {
-	// A removed node cannot take anybody's place. It gets the advice for removed nodes instead.
-	if slices.ContainsFunc(peer.State.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == p.member.Node && n.GetRemoved() }) {
+	// A removed node gets the advice for removed nodes instead. So does one that is being replaced, and its shards may need its
+	// vote until then.
+	if claim.IsRemoved(p.member.Node, peer.State) || claim.Successor(p.member.Node, peer.State, peer.Running) != "" {
 		return nil
 	}
 

@@ -5,6 +5,7 @@
 package claim
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -30,6 +31,30 @@ func (o Override) Validate() error {
 		}
 	}
 	return nil
+}
+
+// Successor returns the ID of the running member that the cluster has admitted to replace the member id, or "". The member id
+// is not a newcomer then, and must not be advised to displace the other.
+func Successor(id string, state *rpc.ControlState, running []*rpc.NodeStatus) string {
+	if shards.NodeOf(state, id) == nil {
+		return ""
+	}
+
+	for _, status := range running {
+		other := status.GetNode().GetId()
+
+		// The IDs of one name differ only in their number, so a longer one is a later one.
+		isLater := cmp.Or(cmp.Compare(len(other), len(id)), cmp.Compare(other, id)) > 0
+		if isLater && shards.BaseName(other) == shards.BaseName(id) && shards.NodeOf(state, other) != nil {
+			return other
+		}
+	}
+	return ""
+}
+
+// IsRemoved reports whether a cluster has removed the member id. That cannot take anybody's place, because IDs are never reused.
+func IsRemoved(id string, state *rpc.ControlState) bool {
+	return slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == id && n.GetRemoved() })
 }
 
 // CheckName returns a Conflict if a member with a name is running. running has the statuses of the processes that respond to a

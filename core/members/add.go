@@ -70,7 +70,11 @@ func (m *Manager) join(ctx context.Context, req *rpc.JoinRequest, actor string, 
 	}
 	defer m.changing.Unlock()
 
+	// Control refuses a removed node, and says what to do. Nothing else may change for it.
 	node := req.GetNode()
+	if claim.IsRemoved(node.GetId(), m.shards.State()) {
+		return m.putNode(ctx, actor, node)
+	}
 	if err := m.admit(ctx, req, isSelf); err != nil {
 		return err
 	}

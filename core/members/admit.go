@@ -44,6 +44,9 @@ func (m *Manager) admit(ctx context.Context, req *rpc.JoinRequest, isSelf bool) 
 	others := slices.DeleteFunc(slices.Clone(running), func(status *rpc.NodeStatus) bool {
 		return status.GetNode().GetId() == node.GetId() && (startedMS == 0 || status.GetStartedMs() == startedMS)
 	})
+	if successor := claim.Successor(node.GetId(), state, others); successor != "" {
+		return fmt.Errorf("%s is replacing %s", successor, node.GetId())
+	}
 	if err := claim.CheckName(shards.BaseName(node.GetId()), state, others, req.GetDisplace()); err != nil {
 		return err
 	}

@@ -171,6 +171,10 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 		if err == nil && leader == "" {
 			return nil
 		}
+		if IsRefusal(err) {
+			return err // the responses of the other nodes would only hide it
+		}
+
 		// A node that does not lead control names the leader, which is tried next.
 		if leader != "" && !slices.Contains(addresses, leader) {
 			addresses = slices.Insert(addresses, i+1, leader)
@@ -184,6 +188,11 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 		errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, replica.ErrOtherCluster) })
 	}
 	return errors.Join(errs...)
+}
+
+// IsRefusal reports whether an error of Join is final, so that the node must not try again.
+func IsRefusal(err error) bool {
+	return errors.Is(err, &protocol.Error{Code: protocol.Forbidden}) || errors.As(err, new(*claim.Conflict))
 }
 
 func (m *Manager) request() *rpc.JoinRequest {
