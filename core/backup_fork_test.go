@@ -331,7 +331,7 @@ func TestRestoreAppliesNoSeqAcrossAFork(t *testing.T) {
 	if pin := pinOf(t, c, n, lobby); pin != nil {
 		t.Errorf("the pin %v names another user's message", pin)
 	}
-	if !strings.Contains(output, "retractions of single messages are not repeated") {
+	if !strings.Contains(output, "clearings and retractions of single messages are not repeated") {
 		t.Errorf("the plan has no warning:\n%s", output)
 	}
 }

@@ -26,8 +26,8 @@ func (p *Plan) markForks(c *Choice, sources []*Source) {
 
 	if c.AcrossFork {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d: %s may have other messages than those that %s knows under the same seqs. "+
-			"So its retractions of single messages are not repeated, and pins of other messages are removed. "+
-			"Erasures, purges, clearings and deletions are repeated", c.ID, history.Name, settings.Name))
+			"So its clearings and retractions of single messages are not repeated, and their text may be visible again. "+
+			"Pins of other messages are removed. Erasures, purges and deletions are repeated", c.ID, history.Name, settings.Name))
 	}
 }
 
