@@ -68,6 +68,9 @@ func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
 		request.Node = drillNode
 		request.Advertise = ln.Addr().String()
 
+		// A drill displaces nobody. A probe of its own port would wait for a timeout, which would count as time to restore.
+		request.Dial = dialNothing
+
 		began := time.Now()
 		r, err := request.Run(ctx)
 		if err != nil {
@@ -116,6 +119,8 @@ func reportDrill(c *cli.Call, r *job.Restored, restoreTime, totalTime time.Durat
 		human.Count(rooms, "room", "rooms"), human.Count(messages, "message", "messages"), outcome, seconds(totalTime), seconds(restoreTime), seconds(totalTime-restoreTime))
 }
 
+func dialNothing(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
+
 // serveOnce starts a node that no other process can talk to, and stops it again. It returns the time at which the node
 // became ready.
 func serveOnce(ctx context.Context, dir string, ln net.Listener) (ready time.Time, _ error) {
@@ -128,7 +133,7 @@ func serveOnce(ctx context.Context, dir string, ln net.Listener) (ready time.Tim
 		return ready, err
 	}
 
-	opts := core.Options{Listener: ln, Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }}
+	opts := core.Options{Listener: ln, Dial: dialNothing}
 	if opts.Credentials, err = certificate.Credentials(); err != nil {
 		return ready, err
 	}

@@ -12,7 +12,7 @@ import (
 // checkClaim refuses a restore that would displace living members of the cluster that it comes from.
 func (r Restore) checkClaim(ctx context.Context, b *restore.Build) error {
 	restored := claim.Restore{Address: b.Node.Address, Members: b.Plan.Addresses()}
-	return restored.Check(ctx, nil, r.Displace)
+	return restored.Check(ctx, r.Dial, r.Displace)
 }
 
 // saveClaim makes the node in dir repeat the check at its first start, unless the operator has already overridden it.

@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -40,6 +41,7 @@ type Restore struct {
 	Erasures     []*rpc.Erasure // besides those that the sources have recorded
 	Abandon      []uint32       // shards that begin empty
 	Displace     claim.Override // members of the old cluster that may still be running
+	Dial         dialer.Dial    // looks for those members; nil: TCP
 
 	Network  *outbound.Network // for buckets and URLs; may be nil
 	Stdin    io.Reader
