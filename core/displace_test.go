@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/ports"
 )
 
 // namesake returns a node with the settings of another one, an empty directory and an address of its own.
@@ -389,6 +391,29 @@ func TestRestoreIsNotRepeatedOverTheClusterThatItHasMade(t *testing.T) {
 	_, err := run(t, "restore", "--from", backups, "--data", t.TempDir(), "--yes")
 
 	expectConflict(t, err, n)
+}
+
+// Other systems want the restore on every node. Here each one creates a cluster, and these have no member in common.
+func TestRestoredNodeReportsASecondRestoreInItsJoin(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	first := &node{cfg: c.config(1)}
+	c.nodes = append(c.nodes, first)
+	second := &node{cfg: c.config(2)}
+	c.nodes = append(c.nodes, second)
+	for _, n := range c.nodes {
+		offline(t, "restore", "--from", frozenAll, "--data", n.cfg.Data, "--node", n.cfg.Node, "--advertise", "127.0.0.1:1", "--yes")
+	}
+
+	// The second node starts late, and does not call the first.
+	second.cfg.Listen = ports.Reserve(t)
+	second.cfg.Join = []string{second.cfg.Listen}
+	first.cfg.Join = second.cfg.Join
+	c.start(first)
+	c.ready(first)
+	c.start(second)
+
+	c.warns(first, "belongs to cluster "+strconv.Quote(second.Cluster()))
 }
 
 func TestRehearsalIsNotRememberedAsAMember(t *testing.T) {

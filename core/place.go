@@ -190,11 +190,27 @@ func (c *Core) watchPlace(ctx context.Context, p place, outdated chan<- struct{}
 			return
 		}
 
+		if len(c.member.RenewedFrom) > 0 && len(otherMembers(state, c.cfg.Node)) == 0 {
+			c.reportOtherRestores(ctx, p)
+		}
+
 		if c.server.Members().IsOutdatedIn(state) {
 			select {
 			case outdated <- struct{}{}:
 			default: // the node is already joining
 			}
+		}
+	}
+}
+
+// reportOtherRestores reports the nodes in join that have a cluster of their own, instead of joining this restored node. That
+// happens if the restore was run on each of them. Such clusters never call each other, so nothing else would notice them.
+func (c *Core) reportOtherRestores(ctx context.Context, p place) {
+	for _, response := range members.Search(ctx, c.cfg.Join, p.credentials, p.dial) {
+		cluster := response.State.GetCluster()
+		isSource := slices.Contains(c.member.RenewedFrom, cluster) // a rehearsal may have its settings
+		if cluster != "" && cluster != c.member.Cluster && !isSource {
+			c.server.ReportOtherCluster(response.Address, cluster)
 		}
 	}
 }

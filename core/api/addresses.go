@@ -16,6 +16,11 @@ import (
 // Addresses returns what this node knows about the addresses of the others.
 func (s *Server) Addresses() *addressbook.Book { return s.port.Addresses() }
 
+// ReportOtherCluster shows in the status, the metrics and the log that the node at an address belongs to another cluster.
+func (s *Server) ReportOtherCluster(address, cluster string) {
+	_ = s.port.OtherCluster("the node at "+address, cluster) // there is no call to refuse
+}
+
 // recordedAddress implements replica.Config.AddressOf. Control records a new address before any shard does. Control itself
 // keeps to its log, because its state may be behind that until it has a leader.
 func (s *Server) recordedAddress(shard uint32, node string) string {
