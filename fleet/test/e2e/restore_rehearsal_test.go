@@ -42,17 +42,22 @@ func restoreAfterRehearsal(t *testing.T, age, duration time.Duration) {
 		&rpc.Policy{Pattern: "short", RetainAgeMs: uint64(duration.Milliseconds())})
 	ann := connect(t, production.Endpoints[0], "ann", production.Token)
 
-	// A copy of production stores its backups in the same folder.
+	// A copy of production, with a CA of its own, may not store its backups in the same folder.
 	publishTo(t, ann, "lobby", "first")
 	firstBackup := backUp(t, operator, folder)
 	spare := rig.NewCluster(t, production.Program)
 	spare.AddCore(t, "c1")
 	restoreFirstNode(t, spare, folder)
-	rehearsalBackup := backUp(t, spare.CLI(t, 0), folder)
-	loseCores(t, spare)
+	spare.CLI(t, 0).Refused(t, []string{"which is still running"}, "core", "backup", "--out", folder, "--keep", "1")
 	if _, err := os.Stat(firstBackup); err != nil {
 		t.Errorf("the rehearsal has removed production's backup: %v", err)
 	}
+
+	// Somebody moves one there.
+	elsewhere := backUp(t, spare.CLI(t, 0), t.TempDir())
+	rehearsalBackup := filepath.Join(folder, filepath.Base(elsewhere))
+	succeed(t, os.Rename(elsewhere, rehearsalBackup))
+	loseCores(t, spare)
 
 	// Production goes on, so the folder has two timelines.
 	publishTo(t, ann, "lobby", "second")
