@@ -106,6 +106,9 @@ export class Connection implements Link {
 
     this.endedBy = undefined;
     this.actingUser = undefined;
+    this.outbox.failUnattributed();
+    this.calls.failUnattributed();
+
     this.stop({ phase: "connecting" });
     // This tells the token function not to return its cached token.
     this.tokens.refused = true;

@@ -20,10 +20,14 @@ function withStorage(options: ClientOptions, use: (storage: StorageLike, name: s
 export function save(options: ClientOptions, connection: Connection, resume?: string): void {
   withStorage(options, (storage, name) => {
     storage.removeItem(name); // leave no stale state behind if the new state does not fit
+
+    // All are stored under one user. Those that no connection has attributed yet may be somebody else's.
+    const { user } = connection.state;
+    const publishes = [...connection.outbox.pending].filter((publish) => publish.user === user);
     const saved: Saved = [
-      connection.state.user ?? null,
+      user ?? null,
       resume ?? null,
-      [...connection.outbox.pending].map(({ encoded, deadline }) => [encoded, Date.now() + deadline.at - now()]),
+      publishes.map(({ encoded, deadline }) => [encoded, Date.now() + deadline.at - now()]),
     ];
     storage.setItem(name, JSON.stringify(saved));
   });

@@ -178,6 +178,54 @@ test("one user's messages are never sent as another user", async (t) => {
   assert.equal(server.room("lobby").messages[0].sender, "eve");
 });
 
+test("what an author does before connecting is not sent for the next user", async (t) => {
+  const { server, client, pass } = setup(t);
+  let user = "ada";
+  const phone = client(() => user);
+  const room = phone.room("lobby");
+  await room.publish("from ada");
+
+  server.down("ws://test/v1/ws");
+  user = "bob";
+  phone.reconnect();
+  const published = outcome(room.publish("from bob"));
+  const reported = outcome(room.report(1));
+  await pass(200);
+
+  server.up("ws://test/v1/ws");
+  user = "eve";
+  phone.reconnect();
+  await pass(200);
+
+  assert.equal((await published).code, "user_changed");
+  assert.equal((await reported)?.code, "user_changed");
+  assert.deepEqual(log(server), ["from ada"]);
+});
+
+test("what an author writes before connecting is not stored under the previous user", async (t) => {
+  const { server, client, pass } = setup(t);
+  let saved = null;
+  const storage = { getItem: () => saved, setItem: (_, value) => (saved = value), removeItem() {} };
+  const before = client("ada", { storage });
+  const room = before.room("lobby");
+  await settle();
+
+  server.down("ws://test/v1/ws");
+  outcome(room.publish("from ada"));
+  before.reconnect();
+  outcome(room.publish("from bob"));
+  before.background(true);
+  const savedInBackground = saved;
+  before.close();
+
+  server.up("ws://test/v1/ws");
+  saved = savedInBackground;
+  client("ada", { storage });
+  await pass(500);
+
+  assert.deepEqual(log(server), ["from ada"]);
+});
+
 test("setting the clock back does not change a publish's timeout", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
