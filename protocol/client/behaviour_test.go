@@ -115,7 +115,7 @@ func unfold(t *testing.T, lines []line, parts map[string][]line) []line {
 }
 
 // lackedFeatures are the optional features of docs/reference/client-authors.md that this SDK does not have.
-var lackedFeatures = []string{"starting_again", "reviving", "ignoring"}
+var lackedFeatures = []string{"starting_again", "reviving", "signing_out", "ignoring"}
 
 // TestBehaviour runs the tests that the SDKs of all languages share.
 func TestBehaviour(t *testing.T) {

@@ -33,6 +33,8 @@ type judge struct {
 
 	// An SDK follows a change of account some time later, so these stay set until the next check.
 	mayReset, mayStop bool
+	// mayClear is set by any sign-in, because the pages are emptied if its first attempt to connect fails.
+	mayClear bool
 }
 
 func (j *judge) changeAccount(next account) {
@@ -42,6 +44,7 @@ func (j *judge) changeAccount(next account) {
 	if next.isSignedOut() {
 		j.mayStop = true
 	}
+	j.mayClear = true
 	j.account = next
 }
 
@@ -94,7 +97,7 @@ func (j *judge) observe(e event) error {
 	case "reset", "clear":
 		// While the first join is pending, the SDK does not know that the user is read-only, and there is nothing to lose.
 		if !j.mayReset && p.seq != 0 {
-			p.owesGap = true
+			p.owesGap = !j.mayClear // in either case, the page keeps its position
 			return nil
 		}
 		p.shownTo = account{}
@@ -188,5 +191,6 @@ func (j *judge) finishCheck() error {
 	}
 	j.mayReset = false
 	j.mayStop = false
+	j.mayClear = false
 	return nil
 }

@@ -222,10 +222,16 @@ final Tests apiTests = {
     p.script('{"cut":true}\n{"sees":"closed","within":[0,1000]}');
     expect((p.app.client.state as Closed).error is TokenRefused, true);
     expect(p.app.events.last is LostEvent, true);
+    p.script('{"sees":"reset"}\n{"shows":[],"room":"lobby"}');
+    expect(room.state.role, '');
 
     p.tokenError = null;
     p.app.client.networkChanged(NetworkType.wifi);
+    p.app.events.clear();
     p.script('{"wait":60000}\n{"app":"reconnect"}\n{"play":"resumed"}');
+
+    // Only now can the app read history.
+    expect(p.app.events.first is ResetEvent, true);
   }),
   'close is final': _inLobby((p, room) {
     final ended = p.start(() => room.events.drain<void>());

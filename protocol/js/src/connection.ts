@@ -24,6 +24,9 @@ export class Connection implements Link {
   session?: Session;
   oldSession?: Session;
   actingUser?: string;
+  isSignedOut = false;
+  /** The application has called `reconnect()`, and neither a connection nor a failure has followed yet. */
+  private userMayChange = false;
   /** The resume token, which lets the next connection continue as this client. */
   resume?: string;
   readonly log?: Log;
@@ -106,6 +109,7 @@ export class Connection implements Link {
 
     this.endedBy = undefined;
     this.actingUser = undefined;
+    this.userMayChange = true;
     this.outbox.failUnattributed();
     this.calls.failUnattributed();
 
@@ -125,6 +129,7 @@ export class Connection implements Link {
 
     this.endedBy = error;
     this.stop({ phase: "closed", error });
+    if (this.userMayChange || error.code === "token_refused") this.signOut();
 
     this.outbox.fail(error);
     this.calls.fail(error);
@@ -132,6 +137,12 @@ export class Connection implements Link {
     this.tick();
 
     if (error.code !== "closed") warn(error);
+  }
+
+  private signOut(): void {
+    this.userMayChange = false;
+    this.isSignedOut = true;
+    for (const room of this.rooms.values()) room.signedOut();
   }
 
   /** The body of `tick`. `due(time)` reports whether a time has passed, and otherwise schedules a tick for it. */
@@ -246,6 +257,8 @@ export class Connection implements Link {
 
     this.resume = connected.resume;
     this.actingUser = user;
+    this.userMayChange = false;
+    this.isSignedOut = false;
     this.outbox.setUser(user);
     this.calls.setUser(user);
 
@@ -305,6 +318,7 @@ export class Connection implements Link {
       const isFirstAttempt = !this.state.endpoint && this.dialer.failures === 1;
       if (isFirstAttempt) warn(error);
       this.setState({ phase: "waiting", error, retryAt: Date.now() + delay });
+      if (this.userMayChange) this.signOut();
     }
     this.tick();
   }

@@ -15,6 +15,8 @@ export interface Link {
   readonly oldSession?: Session;
   /** The user in whose name the application acts. Unknown before the first connection, and after `reconnect()`. */
   readonly actingUser?: string;
+  /** The previous user may have left, and no connection can tell who has the device now. */
+  readonly isSignedOut?: boolean;
   readonly log?: Log;
   /** The server's wall-clock time. The device's clock may be off by a day. */
   time(): number;
@@ -34,6 +36,8 @@ export interface OpenRoom {
   tokenRenewed(): void;
   /** The application has called `reconnect()`, so the user or the rights may change. */
   restarted(): void;
+  /** `isSignedOut` has become true. */
+  signedOut(): void;
   /** The application has changed the list of ignored users. */
   ignoredChanged(): void;
   /** The client has stopped. */

@@ -182,6 +182,12 @@ export class Outbox {
     for (const publish of this.pending) publish.fail(error);
   }
 
+  /** The pending publishes that a room's list may show. */
+  shownIn(room: string): Publish[] {
+    const isPreviousUsers = ({ user }: Publish) => this.link.isSignedOut && user !== undefined;
+    return [...this.pending].filter((publish) => publish.room === room && !isPreviousUsers(publish));
+  }
+
   /** The user may change, so the next connection cannot tell who has written the messages that have no user yet. */
   failUnattributed(): void {
     for (const publish of this.pending) if (publish.user === undefined) publish.fail(authorUnknown());

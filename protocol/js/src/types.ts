@@ -90,6 +90,7 @@ export interface Client {
   /**
    * Reconnects with a new token. Call it when the user signs in, or their name or permissions change. It also restarts a client
    * that an error has closed. If the token is another user's, the rooms' lists are loaded anew, unless both may only read.
+   * If the attempt fails, the lists are empty until a later one succeeds.
    */
   reconnect(): void;
   /** Closes the client permanently. Pending publishes are rejected with the code `closed`. */
@@ -256,7 +257,7 @@ export interface Purge {
 
 export interface Reset {
   /**
-   * `user`: another user has signed in. `role`: the user may now see more or less. `gap`: the room has a new epoch, or missed
+   * `user`: the user has changed or may have. `role`: the user may now see more or less. `gap`: the room has a new epoch, or missed
    * messages that history cannot read, so earlier messages can no longer be checked. `seek`: `follow` has moved to another time.
    */
   readonly reason: "user" | "role" | "gap" | "seek";

@@ -1,9 +1,10 @@
 // What stays on screen when the user changes. The frames are in protocol/testdata/behaviour/users.jsonl.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TokenRefused } from "@barrage-im/client";
 import { openTrack } from "@barrage-im/client/danmaku";
 import { Player } from "./behaviour-player.mjs";
-import { outcome, setup } from "./core-help.mjs";
+import { outcome, setup, url } from "./core-help.mjs";
 
 test("a visitor with a new id keeps the list, without what the previous id tried to send", async (t) => {
   const player = new Player({});
@@ -36,6 +37,62 @@ test("a visitor with a new id keeps the list, without what the previous id tried
 
   await play({ cut: true }, ...enter("eve", 2));
   assert.deepEqual(texts(), ["1", "2"]);
+});
+
+test("a refused token empties the list, and history refills it when the user is back", async (t) => {
+  const { server, client, pass } = setup(t);
+  let isSignedIn = true;
+  const phone = client(() => {
+    if (!isSignedIn) throw new TokenRefused("signed out");
+    return "ada";
+  });
+  const room = phone.room("lobby");
+  await room.publish("private");
+  const delivered = [];
+  await pass(100);
+  room.on("message", ({ text }) => delivered.push(text));
+
+  isSignedIn = false;
+  server.down(url);
+  await pass(1000);
+  assert.equal(phone.state.error.code, "token_refused");
+  assert.deepEqual(room.messages, []);
+
+  isSignedIn = true;
+  server.up(url);
+  phone.reconnect();
+  await pass(200);
+  assert.deepEqual(
+    room.messages.map(({ text }) => text),
+    ["private"],
+  );
+  assert.deepEqual(delivered, []);
+});
+
+test("a user who signs in without a network sees nothing of the previous one", async (t) => {
+  const { server, client, pass } = setup(t);
+  server.room("lobby").role("ada", "moderator");
+  const phone = client("ada");
+  const room = phone.room("lobby");
+  const closedRoom = phone.room("kitchen");
+  await room.publish("sent by ada");
+
+  server.down(url);
+  await pass(100);
+  outcome(room.publish("unsent by ada"));
+  outcome(closedRoom.publish("unsent by ada"));
+  closedRoom.leave();
+
+  phone.reconnect();
+  outcome(room.publish("by the next user"));
+  await pass(10_000);
+
+  assert.deepEqual(
+    room.messages.map(({ sender, text }) => [sender, text]),
+    [["", "by the next user"]],
+  );
+  assert.equal(room.state.can.moderate, false);
+  assert.deepEqual(phone.room("kitchen").messages, []);
 });
 
 test("a track drops the previous user's comments, which may be shadowed", async (t) => {

@@ -203,6 +203,18 @@ val roomTests: Tests = mapOf(
             assertEquals(emptySet(), room.state.value.can)
         }()
     },
+    "history refills the list of a user who has reconnected in vain at first" to inRoom(MODERATOR) { room ->
+        client.reconnect()
+        script("""{"closes":true}""")
+        script("""{"dial":true,"refused":true}""")
+        assertEquals(emptyList(), room.seqs)
+        assertEquals(emptySet(), room.state.value.can)
+
+        resume()
+        script("""{"client":{"history":{"from":42}}}""")
+        script(page(messages(41..42)))
+        assertEquals(listOf(41, 42), room.seqs)
+    },
     "a page that was requested before a clear stays out of the list" to inRoom { room ->
         start { room.loadOlder() }
         script("""{"client":{"history":{}}}""")

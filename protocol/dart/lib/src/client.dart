@@ -144,6 +144,12 @@ class BarrageClient {
 
   void _onState(ClientState state) {
     _states.add(state);
+    if (_isSignedOut(state)) {
+      for (final room in _rooms.values) {
+        room.signedOut();
+      }
+    }
+
     if (state is Connected) {
       _userMayChange = false;
       for (final room in _rooms.values) {
@@ -159,6 +165,13 @@ class BarrageClient {
       }
     }
   }
+
+  /// Whether the user may have left, and no connection can tell who is there.
+  bool _isSignedOut(ClientState state) => switch (state) {
+        Closed(:final error) => _userMayChange || error is TokenRefused,
+        Connecting(:final error) => _userMayChange && error != null,
+        Connected() => false,
+      };
 
   /// A refused client keeps its rooms, because [reconnect] returns to them.
   void _stopIfClosed(Membership room) {

@@ -64,13 +64,13 @@ final class GapEvent extends RoomEvent {
 
 /// What the app shows is out of date: clear it, and read history again.
 ///
-/// The user has changed, or the room has a new epoch or has lost its newest
-/// messages, or history cannot read the gap that follows, or more events
-/// arrived without a listener than the client keeps.
+/// The user has changed, signed out or returned, or the room has a new epoch or
+/// has lost its newest messages, or history cannot read the gap that follows,
+/// or more events arrived without a listener than the client keeps.
 final class ResetEvent extends RoomEvent {
   ResetEvent({this.userChanged = false});
 
-  /// Whether the reason is another user, who may not see what this one saw.
+  /// Whether there may be another user, who may not see what this one saw.
   final bool userChanged;
 }
 

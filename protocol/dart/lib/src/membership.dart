@@ -44,6 +44,9 @@ class Membership {
   var _futures = 0;
   var _closed = false;
 
+  /// Whether [signedOut] has emptied the app's list since the last join.
+  var _isSignedOut = false;
+
   /// Why the user is out of the room.
   BarrageException? refusal;
 
@@ -89,6 +92,16 @@ class Membership {
     // For a read-only user, the reply to the join decides.
     if (_isNewUser(session) && !viewer.readOnly) _reset();
     join();
+  }
+
+  /// Removes what the user has seen, because somebody else may have the device
+  /// now. The position stays, in case the user returns.
+  void signedOut() {
+    if (viewer.user == null || _isSignedOut) return;
+    _isSignedOut = true;
+
+    reader.forgetRules();
+    _emit(ResetEvent(userChanged: true));
   }
 
   /// Joins on [attempt] or the current session, unless that is done or under way.
@@ -199,6 +212,10 @@ class Membership {
       _asked = null;
       return join();
     }
+
+    // The app could not read history while the user was signed out.
+    if (_isSignedOut && resumed) _emit(ResetEvent());
+    _isSignedOut = false;
 
     viewer
       ..user = session.user

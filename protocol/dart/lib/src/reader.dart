@@ -90,6 +90,11 @@ class Reader {
     _emit(StateEvent(state));
   }
 
+  void forgetRules() {
+    _rights = {};
+    state = RoomState.fromJson({}, {}, epoch);
+  }
+
   void presence(Json push) {
     members = push.integer('members');
     _emit(PresenceEvent(members));

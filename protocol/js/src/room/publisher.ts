@@ -19,7 +19,7 @@ export class Publisher<T> {
 
   /** Shows the publishes from before the list began, such as those of the previous page load. */
   showPending(): void {
-    for (const publish of this.outbox.pending) if (publish.room === this.room) this.show(publish);
+    for (const publish of this.outbox.shownIn(this.room)) this.show(publish);
   }
 
   private show(publish: Publish): void {

@@ -51,6 +51,8 @@ export class SharedRoom<T> implements OpenRoom, Member {
   private muteTimer?: ReturnType<typeof setTimeout>;
   /** The room is lost, but the next join will have a new token. */
   expectsNewToken = false;
+  /** `signedOut` has emptied the list since the last join. */
+  private wasEmptied = false;
 
   constructor(
     readonly connection: Connection,
@@ -144,6 +146,18 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.expectsNewToken = true;
   }
 
+  /** Removes what the user has seen and written. The position stays, in case the user returns. */
+  signedOut(): void {
+    const { receiver, wasEmptied } = this;
+    this.wasEmptied = true;
+    this.view.clear();
+    if (receiver) this.view.restart(receiver.position);
+
+    this.setRights(undefined, outside);
+    this.publisher.showPending();
+    if (receiver && !wasEmptied) this.view.reportReset("user");
+  }
+
   /** Also called when the user or the rights change, since they decide whom the room hides. */
   ignoredChanged(): void {
     const { view } = this;
@@ -194,7 +208,9 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   joined(reply: Read<wire.Joined>, rewound: boolean): void {
     const since = rewound ? undefined : this.receiver?.position;
-    const isFirst = !this.receiver;
+    const startsEmpty = !this.receiver || this.wasEmptied;
+    if (this.wasEmptied) this.publisher.showPending();
+    this.wasEmptied = false;
 
     const state = {
       phase: "joined",
@@ -213,7 +229,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const arrivals = receiver.joined(reply, since, this.options.deliverRate !== 0);
     this.deliver({ after, arrivals, rewound });
     const hasOlder = after.seq >= (reply.first ?? 1);
-    if (isFirst && hasOlder && this.state.can.history && !this.view.delayer) this.pager.fill();
+    if (startsEmpty && hasOlder && this.state.can.history && !this.view.delayer) this.pager.fill();
   }
 
   delayed(error: BarrageError): void {

@@ -53,7 +53,7 @@ export class View<T> {
     this.list = new MessageList({
       keep: options.keep,
       decode: options.decode,
-      user: () => options.link.state,
+      user: () => (options.link.isSignedOut ? {} : options.link.state),
       changed: () => options.emit("messages", this.list.entries),
       erased: (seq) => this.retracted.add(seq),
       incomplete: options.missed,
@@ -171,7 +171,7 @@ export class View<T> {
     this.delayer?.restart(position.seq);
   }
 
-  /** Forgets everything, because another user has signed in. */
+  /** Forgets everything, because the user has changed or may have. */
   clear(): void {
     this.version++;
     this.list.clear();

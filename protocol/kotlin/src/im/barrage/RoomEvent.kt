@@ -36,7 +36,7 @@ public abstract class RoomEvent internal constructor() {
         public val reason: GapReason,
     ) : RoomEvent()
 
-    /** All earlier messages must no longer be shown: another user has signed in, or some may have been removed unnoticed. */
+    /** All earlier messages must no longer be shown: the user has changed or may have, or some may have been removed unnoticed. */
     public class Reset internal constructor(public val isUserChanged: Boolean) : RoomEvent()
 
     /** The user was muted, unmuted or banned. */

@@ -24,7 +24,8 @@ internal class Connection(
     interface Listener {
         fun onConnected(session: Session)
 
-        fun onDisconnected()
+        /** [hasFailed] is false if the client itself has ended the connection. */
+        fun onDisconnected(hasFailed: Boolean)
 
         fun onClosed(error: BarrageException)
 
@@ -96,7 +97,7 @@ internal class Connection(
         retiring?.drop()
 
         state.value = ClientState.Connecting(null)
-        listener.onDisconnected()
+        listener.onDisconnected(hasFailed = false)
         dialer.failures = 0
         dialer.start(notBefore - loop.now)
     }
@@ -126,7 +127,7 @@ internal class Connection(
         if (session != null) return
 
         state.value = ClientState.Connecting(error)
-        listener.onDisconnected()
+        listener.onDisconnected(hasFailed = true)
     }
 
     /** Opens another session after [delay], and uses this one until then. */

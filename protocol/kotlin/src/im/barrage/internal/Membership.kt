@@ -50,11 +50,6 @@ internal class Membership(
         show()
     }
 
-    /** Removes what the next user of the device may not see, when the app has no token any more. */
-    fun signedOut() {
-        if (view.viewer.user != null && !view.viewer.isReadOnly) resetUser()
-    }
-
     /** Joins on [attempt] or the current session, unless that is done or under way. */
     fun join(attempt: Session? = null) {
         val target = attempt ?: connection.session

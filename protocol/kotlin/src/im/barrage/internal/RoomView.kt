@@ -28,6 +28,7 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
     private var reactions = emptyMap<String, Long>()
     private var reactionsEpoch = ""
     private var hasShadows = false
+    private var isSignedOut = false
 
     /** Collectors of events read this on their own threads. */
     @Volatile
@@ -50,6 +51,7 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
 
     fun joined(user: String, reply: Json) {
         val newRights = reply.child("rights")?.let(::Rights)
+        isSignedOut = false
         viewer.user = user
         viewer.sawRights(newRights)
 
@@ -75,13 +77,21 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         reader = Reader(this)
         if (isUserChanged) {
             viewer = Viewer()
-            rights = Rights()
-            rules = RoomRules(Json(), "")
-            reviewCount = 0
+            forgetRules()
         }
 
         onStart(0)
         emit(RoomEvent.Reset(isUserChanged))
+    }
+
+    /** Removes what the user has seen, because somebody else may have the device now. The position stays, in case the user returns. */
+    fun signedOut() {
+        if (viewer.user == null || isSignedOut) return
+        isSignedOut = true
+
+        forgetRules()
+        onStart(reader.seq?.plus(1) ?: 0)
+        emit(RoomEvent.Reset(isUserChanged = true))
     }
 
     fun emit(event: RoomEvent) = screens.forEach { it.emit(event) }
@@ -143,6 +153,12 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
     /** Returns null if the push leaves the rights as they are. Old edges send only a role. */
     private fun rightsOf(push: Json): Rights? =
         push.child("rights")?.let(::Rights)?.also(viewer::sawRights) ?: rights.copy(role = push.string("role")).takeIf { "role" in push }
+
+    private fun forgetRules() {
+        rights = Rights()
+        rules = RoomRules(Json(), "")
+        reviewCount = 0
+    }
 
     private fun setRules(json: Json, newRights: Rights?, epoch: String) {
         rules = RoomRules(json, epoch)

@@ -80,13 +80,18 @@ internal class Rooms(
         outbox.continueOn(session)
     }
 
-    override fun onDisconnected() = memberships.values.forEach { it.show() }
+    override fun onDisconnected(hasFailed: Boolean) {
+        for (membership in memberships.values) {
+            if (hasFailed && userMayChange) membership.view.signedOut()
+            membership.show()
+        }
+    }
 
     // A refused client keeps its rooms, because `reconnect` returns to them.
     override fun onClosed(error: BarrageException) {
         outbox.close(error)
         for (membership in memberships.values) {
-            if (error is TokenRefusedException) membership.signedOut()
+            if (userMayChange || error is TokenRefusedException) membership.view.signedOut()
             membership.lose(error)
         }
     }
