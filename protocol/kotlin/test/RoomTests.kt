@@ -154,6 +154,25 @@ val roomTests: Tests = mapOf(
         time.settle()
         assertEquals(listOf(98, 99), room.seqs)
     },
+    "a purge that leaves few lines ends a pause" to inRoom(configure = { recent = 4 }) { room ->
+        push((43..45).joinToString(",", "[", "]") { """{"seq":$it,"sender":"eve","text":"m$it"}""" })
+        room.setPaused(true)
+        push(messages(46..46, """{"seq":47,"retracts":45}"""))
+        assertEquals(listOf(41, 42, 43, 44), room.seqs)
+
+        push("""[{"seq":48,"retracts":44,"purge":"eve"},{"seq":49,"retracts":41}]""")
+        assertEquals(listOf(42, 46), room.seqs)
+    },
+    "older messages enter a list that is paused while they are read" to inRoom { room ->
+        start { room.loadOlder(2) }
+        script("""{"client":{"history":{"from":40}}}""")
+        room.setPaused(true)
+        time.settle()
+        script(page(messages(39..40)))
+        script("""{"client":{"history":{"from":40}}}""")
+        script(page(messages(39..40)))
+        assertEquals((39..42).toList(), room.seqs)
+    },
     "a clear ends a pause" to inRoom { room ->
         room.setPaused(true)
         push("""[{"seq":43,"retracts":43,"purge":"*","cleared":true}]""")

@@ -110,7 +110,7 @@ public class Room internal constructor(public val name: String, rooms: Rooms, op
 
     /**
      * While the user has scrolled back, a pause keeps new messages from pushing the old ones out of [messages]. Removals still apply.
-     * Afterwards the list has the newest messages again. A pause ends by itself if the list becomes empty or starts again.
+     * Afterwards the list has the newest messages again. A pause ends by itself if removals leave few, or the list starts again.
      */
     public fun setPaused(isPaused: Boolean): Unit = handle.setPaused(isPaused)
 

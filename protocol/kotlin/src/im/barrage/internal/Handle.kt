@@ -23,8 +23,7 @@ internal class Handle(private val rooms: Rooms, private val name: String, sampli
             requests = Requests(rooms, membership, screen)
             history = History(loop, requests, membership, screen)
 
-            // In a crowd, a request from every viewer for each missing line would cost more than it gives.
-            screen.onIncomplete = { wait -> history.refill(minimum = (screen.recent + 1) / 2, wait) }
+            screen.onIncomplete = { wait -> history.refill(screen.minimum, wait) }
             history.refill(minimum = screen.recent, wait = 0)
         }
     }

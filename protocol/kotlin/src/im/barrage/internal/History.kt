@@ -36,10 +36,14 @@ internal class History(
 
         val load = loading?.takeIf { it.isActive } ?: loop.scope.async {
             requests.awaitJoined()
-            val list = screen.shown
-            if (list.canGrow) list.grow(count)
-            extend(list, count)
-            list.canGrow
+
+            // A pause that begins during the load shows a copy of the list, which needs the messages too.
+            do {
+                val list = screen.shown
+                if (list.canGrow) list.grow(count)
+                extend(list, count)
+            } while (screen.shown != list && screen.shown != screen.live)
+            screen.shown.canGrow
         }
         loading = load
         return load.await()

@@ -21,6 +21,10 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
 
     /** While the app has paused the list, a copy of it that takes no new messages. */
     private var paused: MessageList? = null
+    private var countAtPause = 0
+
+    /** A list with fewer messages is too short. In a crowd, a request from every viewer for each missing line would cost too much. */
+    val minimum = (recent + 1) / 2
 
     val shown: MessageList get() = paused ?: live
     val lists: List<MessageList> get() = listOfNotNull(live, paused)
@@ -69,6 +73,7 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     fun setPaused(isPaused: Boolean) {
         if (isPaused == (paused != null)) return
         paused = if (isPaused) live.clone() else null
+        countAtPause = live.textCount
         if (!isPaused) live.shrink()
     }
 
@@ -88,8 +93,8 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
 
     /** Shows the app the result of a frame. The events come last, because their collectors may read the list and the state. */
     fun show(roomState: RoomState) {
-        // An empty list cannot be scrolled, so the app would never end its pause.
-        if (shown.textCount == 0) paused = null
+        // What removals have left may be too short to scroll, so the app would never end its pause.
+        if (shown.textCount == 0 || shown.textCount < minOf(minimum, countAtPause)) setPaused(false)
 
         messages.value = shown.messages
         state.value = roomState
