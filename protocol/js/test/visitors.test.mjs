@@ -93,6 +93,15 @@ test("a user who signs in without a network sees nothing of the previous one", a
   );
   assert.equal(room.state.can.moderate, false);
   assert.deepEqual(phone.room("kitchen").messages, []);
+
+  // Ada returns, and does not see what the other user has left.
+  server.up(url);
+  phone.reconnect();
+  await pass(200);
+  assert.deepEqual(
+    room.messages.map(({ text }) => text),
+    ["sent by ada", "unsent by ada"],
+  );
 });
 
 test("a track drops the previous user's comments, which may be shadowed", async (t) => {

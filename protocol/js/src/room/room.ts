@@ -144,6 +144,8 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   restarted(): void {
     this.expectsNewToken = true;
+    // Whoever has written since the sign-out was never named, so no later connection would remove those lines.
+    if (this.connection.isSignedOut) this.signedOut();
   }
 
   /** Removes what the user has seen and written. The position stays, in case the user returns. */
