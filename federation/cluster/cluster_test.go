@@ -39,6 +39,14 @@ type node struct {
 	put      []*rpc.PutRegion
 	requests int
 	refuse   protocol.Code
+	own      *rpc.NodeStatus   // what it says about itself
+	others   []*rpc.NodeStatus // more nodes in its status of the cluster
+}
+
+func (n *node) GetNode(context.Context, *rpc.StatusRequest) (*rpc.NodeStatus, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.own, nil
 }
 
 func (n *node) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
@@ -51,9 +59,9 @@ func (n *node) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterS
 	if n.fails != nil {
 		return nil, n.fails
 	}
-	return &rpc.ClusterStatusResponse{State: n.state, Nodes: []*rpc.NodeStatus{
+	return &rpc.ClusterStatusResponse{State: n.state, Nodes: append([]*rpc.NodeStatus{
 		{Node: &rpc.Node{Id: "c-us"}, Shards: []*rpc.ShardStatus{{Shard: 1, Leader: "c-us", Voters: []string{"c-us"}}}},
-	}}, nil
+	}, n.others...)}, nil
 }
 
 func (n *node) SetRegion(_ context.Context, p *rpc.PutRegion) (*rpc.ControlResult, error) {
@@ -159,6 +167,25 @@ func TestWatcherRejectsOtherCluster(t *testing.T) {
 	b.set(func() { b.state = &rpc.ControlState{Cluster: "C", RenewedFrom: []string{"A"}} })
 	if s := w.Refresh(t.Context()); s.Err != nil || s.State.GetCluster() != "C" {
 		t.Errorf("after a renewal: %v, %v", s.State, s.Err)
+	}
+}
+
+// A node that has stopped voting still responds, with the state that it had then.
+func TestWatcherLeavesNodeWithoutLeader(t *testing.T) {
+	statuses := []*rpc.NodeStatus{
+		{Shards: []*rpc.ShardStatus{{State: "stopped"}}},
+		{Shards: []*rpc.ShardStatus{{State: "follower", Leader: "c-us"}}},
+	}
+	stopped := &node{state: &rpc.ControlState{Version: 1}, own: statuses[0], others: statuses}
+	follower := &node{state: &rpc.ControlState{Version: 2}, own: statuses[1], others: statuses}
+	w := cluster.NewWatcher(start(t, stopped, follower), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+
+	w.Refresh(t.Context())
+
+	for range 2 {
+		if got := w.Refresh(t.Context()).State.GetVersion(); got != 2 {
+			t.Errorf("the state has version %d, want the follower's 2", got)
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 const (
@@ -151,8 +152,8 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		if previous.Err != nil {
 			w.log.Info("core can be reached again", "cluster", response.GetState().GetCluster())
 		}
-		if len(response.GetUnreachable()) >= len(response.GetNodes()) || missesRemoval(response) {
-			w.nodes.Skip() // this node may be the one that is partitioned or removed
+		if len(response.GetUnreachable()) >= len(response.GetNodes()) || missesRemoval(response) || w.missesLeader(ctx, response) {
+			w.nodes.Skip() // this node may be the one that is partitioned, removed or stopped
 		}
 	}
 	w.latest.Store(&next)
@@ -173,6 +174,17 @@ func missesRemoval(st *rpc.ClusterStatusResponse) bool {
 	return slices.ContainsFunc(st.GetState().GetNodes(), func(n *rpc.Node) bool {
 		return !n.GetRemoved() && slices.ContainsFunc(st.GetNodes(), func(other *rpc.NodeStatus) bool { return slices.Contains(other.GetRemoved(), n.GetId()) })
 	})
+}
+
+// missesLeader reports whether the node in use knows no leader of control, although another one does.
+func (w *Watcher) missesLeader(ctx context.Context, st *rpc.ClusterStatusResponse) bool {
+	if !slices.ContainsFunc(st.GetNodes(), operator.LacksLeader) || !slices.ContainsFunc(st.GetNodes(), operator.HasLeader) {
+		return false
+	}
+
+	// The status does not say which of its nodes has sent it.
+	node, err := w.core.GetNode(ctx, &rpc.StatusRequest{})
+	return err == nil && operator.LacksLeader(node)
 }
 
 // markDrained marks regions without clients and leaders as drained. Every federation

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,9 +27,9 @@ func WithoutContexts() {
 	_ = os.Unsetenv("BARRAGE_CONTEXT")
 }
 
-// Serve serves o on loopback with mutual TLS until the test ends. It returns the flags that
-// connect to it: --server ADDRESS --tls DIRECTORY.
-func Serve(t *testing.T, o rpc.OperatorServer) []string {
+// Serve serves the nodes on loopback with mutual TLS until the test ends. It returns the flags that
+// connect to them: --server ADDRESS,... --tls DIRECTORY.
+func Serve(t *testing.T, nodes ...rpc.OperatorServer) []string {
 	t.Helper()
 	ca, err := pki.NewCA("test", time.Now())
 	if err != nil {
@@ -52,12 +53,22 @@ func Serve(t *testing.T, o rpc.OperatorServer) []string {
 		t.Fatal(err)
 	}
 
+	var addresses []string
+	for _, node := range nodes {
+		addresses = append(addresses, serveNode(t, node, creds))
+	}
+	return []string{"--server", strings.Join(addresses, ","), "--tls", dir}
+}
+
+// serveNode serves one node, and returns its address.
+func serveNode(t *testing.T, node rpc.OperatorServer, creds *pki.Credentials) string {
+	t.Helper()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(creds.ServerConfig("h2"))))
-	rpc.RegisterOperatorServer(server, o)
+	rpc.RegisterOperatorServer(server, node)
 
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(listener) }()
@@ -69,5 +80,5 @@ func Serve(t *testing.T, o rpc.OperatorServer) []string {
 			t.Error(err)
 		}
 	})
-	return []string{"--server", listener.Addr().String(), "--tls", dir}
+	return listener.Addr().String()
 }
