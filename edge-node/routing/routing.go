@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -149,9 +150,7 @@ func (r *Router) routes() *routes {
 // is better than none. Every edge gets the same result from the same state.
 func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
 	table := &routes{state: state, draining: rpc.RegionOf(state, region).GetState() == rpc.RegionDraining}
-	noActiveEdge := !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
-		return !e.GetDraining() && rpc.InActiveRegion(state, e.GetRegion())
-	})
+	noActiveEdge := !survey.HasActiveEdge(state)
 	table.mustLeave = !noActiveEdge && !rpc.InActiveRegion(state, region)
 
 	var me *rpc.Edge

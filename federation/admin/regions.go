@@ -39,7 +39,7 @@ func (a *API) endpoints(_ context.Context, in *endpointsIn) (*endpointList, erro
 	clientRegion := cmp.Or(in.Region, a.region)
 	urls := s.View.Endpoints(clientRegion, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	if len(urls) == 0 { // clients and caches must not store an empty list
-		return nil, &Problem{Status: 503, Code: "no_edge", Message: "no active region has an edge that accepts clients", Hint: "try again in a few seconds"}
+		return nil, &Problem{Status: 503, Code: "no_edge", Message: "no region has an edge that accepts clients", Hint: "try again in a few seconds"}
 	}
 
 	// If this process reaches no core node, the edges next to it probably reach none either.

@@ -19,8 +19,8 @@ const (
 // Endpoints returns the URLs that a client should try, in this order: first those of
 // its own region, if that is active, then those of the others. Edges of a region, and
 // equally good regions, are in random order, so that the clients of a lost edge or
-// region do not all move to the same place. Last come draining regions that keep their clients, because the other
-// regions have no capacity for them.
+// region do not all move to the same place. Last come the other regions that keep their clients, because the active
+// regions have no capacity for them, or no edge at all.
 func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
 	// Shuffle the regions, and then move the client's own region to the front.
 	order := random.Perm(len(v.Regions))
@@ -29,6 +29,9 @@ func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
 		order = slices.Insert(slices.Delete(order, at, at+1), 0, i)
 	}
 
+	// Edges follow the same rule: any edge is better than none.
+	hasActiveEdge := slices.ContainsFunc(v.Regions, func(r Region) bool { return r.State == rpc.RegionActive && r.liveEdges() > 0 })
+
 	urls := []string{}
 	var waiting []string
 	for _, i := range order {
@@ -36,7 +39,7 @@ func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
 		if r.State == rpc.RegionActive && r.liveEdges() > 0 {
 			urls = append(urls, r.pickEndpoints(random)...)
 		}
-		if r.WaitsForCapacity() && r.liveEdges() > 0 {
+		if (r.WaitsForCapacity() || !hasActiveEdge) && r.liveEdges() > 0 {
 			waiting = append(waiting, r.pickEndpoints(random)...)
 		}
 	}

@@ -176,7 +176,7 @@ func TestEndpointsPreferLoadBalancers(t *testing.T) {
 }
 
 // TestEndpointSelection: in every state of the cluster, clients only get endpoints of
-// active regions. Their own region comes first, and every other one is included.
+// active regions, unless none of those has an edge. Their own region comes first, and every other one is included.
 func TestEndpointSelection(t *testing.T) {
 	names := []string{"ap", "eu", "sa", "us"}
 	rapid.Check(t, func(t *rapid.T) {
@@ -187,10 +187,16 @@ func TestEndpointSelection(t *testing.T) {
 				w.noEdge = append(w.noEdge, r)
 			}
 		}
+
+		hasEdge := func(r string) bool { return !slices.Contains(w.noEdge, r) }
+		hasActiveEdge := func(r string) bool { return (w.states[r] == "" || w.states[r] == "active") && hasEdge(r) }
+		allAccept := !slices.ContainsFunc(names, hasActiveEdge)
+		w.deaf = allAccept // the edges then ignore the state of their region
+
 		from := rapid.SampledFrom(append([]string{"", "moon"}, names...)).Draw(t, "from")
 		urls := w.view().Endpoints(from, rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
 		for _, r := range names {
-			open := (w.states[r] == "" || w.states[r] == "active") && !slices.Contains(w.noEdge, r)
+			open := hasActiveEdge(r) || hasEdge(r) && allAccept
 			at := slices.Index(urls, "wss://"+r)
 			if listed := at >= 0; listed != open {
 				t.Errorf("%s listed in %v = %t, want %t", r, urls, listed, open)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -109,7 +110,7 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 	fmt.Fprintf(&b, "survives  %s\n", s.Survives)
 	for _, row := range s.Service {
 		if !rpc.InActiveRegion(st.GetState(), row.Region) {
-			fmt.Fprintf(&b, "region    %s\n", operator.Printable(describeOutOfService(rpc.RegionOf(st.GetState(), row.Region))))
+			fmt.Fprintf(&b, "region    %s\n", operator.Printable(describeOutOfService(st.GetState(), row.Region)))
 		}
 	}
 	if s.Drill != nil {
@@ -141,15 +142,20 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 }
 
 // describeOutOfService explains why a region that may be healthy has no users.
-func describeOutOfService(region *rpc.Region) string {
+func describeOutOfService(state *rpc.ControlState, name string) string {
+	region := rpc.RegionOf(state, name)
 	text := region.GetName() + " is " + region.GetState()
 	if region.GetReason() != "" {
 		text += " (" + region.GetReason() + ")"
 	}
 
-	effect := "it gets no clients"
-	if region.GetState() == rpc.RegionDraining {
-		effect = "its clients move as far as other regions have spare capacity"
+	hasEdges := slices.ContainsFunc(state.GetEdges(), func(edge *rpc.Edge) bool { return edge.GetRegion() == name })
+	effect := "so it gets no clients"
+	switch {
+	case hasEdges && !survey.HasActiveEdge(state):
+		effect = "but its edges accept clients, because no active region has an edge"
+	case region.GetState() == rpc.RegionDraining:
+		effect = "so its clients move as far as other regions have spare capacity"
 	}
-	return fmt.Sprintf("%s, so %s; barrage region return %s ends that", text, effect, region.GetName())
+	return fmt.Sprintf("%s, %s; barrage region return %s ends that", text, effect, region.GetName())
 }

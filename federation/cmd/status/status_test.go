@@ -54,3 +54,16 @@ region    us is drained, so it gets no clients; barrage region return us ends th
 		t.Errorf("got:\n%s\nwant in it:\n%s", got, want)
 	}
 }
+
+func TestDrainedRegionServesWithoutActiveEdges(t *testing.T) {
+	st := &rpc.ClusterStatusResponse{State: &rpc.ControlState{
+		Regions: []*rpc.Region{{Name: "us", State: rpc.RegionDrained}},
+		Edges:   []*rpc.Edge{{Region: "us"}},
+	}}
+
+	got := format(st, problem.Summary{Service: []experience.RegionService{{Region: "us"}}})
+
+	if want := "us is drained, but its edges accept clients, because no active region has an edge;"; !strings.Contains(got, want) {
+		t.Errorf("got:\n%s\nwant in it:\n%s", got, want)
+	}
+}

@@ -17,6 +17,13 @@ func WithWorkingEdges(state *rpc.ControlState, nodes []*rpc.NodeStatus) *rpc.Con
 	return WithEdges(state, edges...)
 }
 
+// HasActiveEdge reports whether an edge in an active region accepts clients. If none does, those in the other regions do.
+func HasActiveEdge(state *rpc.ControlState) bool {
+	return slices.ContainsFunc(state.GetEdges(), func(edge *rpc.Edge) bool {
+		return !edge.GetDraining() && rpc.InActiveRegion(state, edge.GetRegion())
+	})
+}
+
 // WithEdges returns a state that lists these edges too. An edge that has a lease keeps its record. state is not changed.
 func WithEdges(state *rpc.ControlState, edges ...*rpc.Edge) *rpc.ControlState {
 	if state == nil || len(edges) == 0 {
