@@ -396,3 +396,27 @@ func TestDrainThatCannotWaitForRoomIsRejected(t *testing.T) {
 		}
 	}
 }
+
+// An ailingFleet has a node in eu with a full disk, and one in us that does not respond.
+type ailingFleet struct{ *fleet }
+
+func (f ailingFleet) ClusterStatus(ctx context.Context, req *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
+	st, err := f.fleet.ClusterStatus(ctx, req)
+	st.Nodes = st.Nodes[:1]
+	st.Nodes[0].Problem = "its disk is full"
+	return st, err
+}
+
+func TestShowNamesUnhealthyNodes(t *testing.T) {
+	flags := operatortest.Serve(t, ailingFleet{newFleet()})
+
+	for name, want := range map[string]string{
+		"eu": "node c-eu, voter, leads 2 shards; its disk is full",
+		"us": "node c-us, voter, leads 0 shards; it cannot be reached",
+	} {
+		out, err := run(t, flags, "show", name)
+		if err != nil || !slices.Contains(lines(out), want) {
+			t.Errorf("got %v and\n%s\nwant the line %q", err, out, want)
+		}
+	}
+}

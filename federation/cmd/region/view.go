@@ -42,6 +42,8 @@ type nodeView struct {
 	Node  string   `json:"node"`
 	Votes bool     `json:"votes"`
 	Leads []uint32 `json:"leads"`
+
+	problem string // empty: it is healthy
 }
 
 type edgeView struct {
@@ -79,7 +81,11 @@ func viewRegion(cluster *regions.View, state *rpc.ControlState, r *regions.Regio
 	}
 
 	for _, n := range r.Nodes {
-		node := nodeView{Node: n.ID, Votes: n.Voter, Leads: []uint32{}}
+		node := nodeView{Node: n.ID, Votes: n.Voter, Leads: []uint32{}, problem: n.Problem}
+		if !n.Reachable {
+			node.problem = "it cannot be reached"
+		}
+
 		for _, s := range cluster.Shards {
 			if s.Leader != n.ID {
 				continue
@@ -164,7 +170,11 @@ func writeRegion(w io.Writer, v regionView) error {
 		if !n.Votes {
 			votes = "learner"
 		}
-		row("node", "%s, %s, leads %s", operator.Printable(n.Node), votes, human.Count(len(n.Leads), "shard", "shards"))
+		text := fmt.Sprintf("%s, %s, leads %s", n.Node, votes, human.Count(len(n.Leads), "shard", "shards"))
+		if n.problem != "" {
+			text += "; " + n.problem
+		}
+		row("node", "%s", operator.Printable(text))
 	}
 	for _, e := range v.Edges {
 		takes := "accepts clients"
