@@ -62,8 +62,9 @@ func runningDrill(st *rpc.ClusterStatusResponse) *rpc.Drill {
 	return st.GetState().GetDrill()
 }
 
-// explainByDrill marks the problems that a drill causes, so that nobody follows their runbooks. d may be nil.
-func (l *list) explainByDrill(d *rpc.Drill) {
+// explainByDrill marks the problems that a drill causes, so that nobody follows their runbooks. d may be nil. nodes are
+// the core nodes that have responded.
+func (l *list) explainByDrill(d *rpc.Drill, nodes []*rpc.NodeStatus) {
 	if d == nil {
 		return
 	}
@@ -72,7 +73,7 @@ func (l *list) explainByDrill(d *rpc.Drill) {
 	*l = slices.DeleteFunc(*l, func(item Item) bool { return item.Kind == LostMajority || item.Kind == LostZone })
 
 	for i, item := range *l {
-		if slices.Contains(networkKinds, item.Kind) && isWithin(d, item) {
+		if slices.Contains(networkKinds, item.Kind) && isWithin(d, item) && !isSilentDespite(d, item, nodes) {
 			(*l)[i].Drill = true
 			(*l)[i].Runbook = drillPage
 		}
@@ -112,4 +113,12 @@ func isWithin(d *rpc.Drill, item Item) bool {
 		return item.Source == CoreNodeSource+d.GetName()
 	}
 	return item.Region == d.GetName() || rpc.IsLinkDrill(d) && item.Region == d.GetOther()
+}
+
+// isSilentDespite reports whether a process does not respond although the drill of a link leaves it a path to a core node that
+// does. It has then really failed.
+func isSilentDespite(d *rpc.Drill, item Item, nodes []*rpc.NodeStatus) bool {
+	farRegion, isAtLink := rpc.DrillFarEnd(d, item.Region)
+	isOnThisSide := func(node *rpc.NodeStatus) bool { return node.GetNode().GetRegion() != farRegion }
+	return isAtLink && item.Unreachable() && slices.ContainsFunc(nodes, isOnThisSide)
 }

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,12 +55,42 @@ func TestDrillExplainsOnlyItsOwnLinks(t *testing.T) {
 	for _, drill := range []*rpc.Drill{{Part: rpc.PartRegion, Name: "us"}, {Part: rpc.PartPartition, Name: "us", Other: "eu"}} {
 		var items list
 		items.addLinks(links, drill)
-		items.explainByDrill(drill)
+		items.explainByDrill(drill, nil)
 
 		for _, item := range items {
 			if want := strings.Contains(item.Cause, "(us)"); item.Drill != want {
 				t.Errorf("drill of a %s: %q is marked: got %t, want %t", drill.GetPart(), item.Cause, item.Drill, want)
 			}
+		}
+	}
+}
+
+func TestLinkDrillDoesNotExplainDeadProcesses(t *testing.T) {
+	for name, c := range map[string]struct {
+		responding []string // regions
+		want       bool
+	}{
+		"a third region would reach them": {responding: []string{"eu", "us"}, want: false},
+		"their own region would":          {responding: []string{"eu", "ap"}, want: false},
+		"they are behind the link":        {responding: []string{"eu"}, want: true},
+	} {
+		st := &rpc.ClusterStatusResponse{
+			State: &rpc.ControlState{
+				Cluster: "c",
+				Drill:   &rpc.Drill{Part: rpc.PartPartition, Name: "eu", Other: "ap"},
+				Nodes:   []*rpc.Node{{Id: "silent", Region: "ap"}},
+			},
+			DrillLeftMs: new(uint32(30_000)),
+		}
+		for _, region := range c.responding {
+			st.Nodes = append(st.Nodes, &rpc.NodeStatus{Node: &rpc.Node{Id: region, Region: region}})
+		}
+
+		items := List(st, time.Now())
+
+		i := slices.IndexFunc(items, func(item Item) bool { return item.Source == "core node silent" })
+		if i < 0 || items[i].Drill != c.want {
+			t.Errorf("%s: got %#v, want the silent node with Drill = %t", name, items, c.want)
 		}
 	}
 }

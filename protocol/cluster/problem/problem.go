@@ -123,7 +123,7 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 		}
 	}
 
-	l.explainByDrill(drill)
+	l.explainByDrill(drill, st.GetNodes())
 	l.detachFromRegions()
 
 	slices.SortFunc(l, func(a, b Item) int {
