@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/service"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
@@ -116,7 +117,7 @@ func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte
 	switch {
 	case resp.StatusCode == http.StatusGone:
 		out.result = resultGone
-		out.err = errors.New("the receiver answered 410 Gone: it wants no more events")
+		out.err = errors.New(problem.WebhookGone)
 	case resp.StatusCode == http.StatusRequestEntityTooLarge:
 		out.err = fmt.Errorf("the receiver answered 413 to a body of %d bytes; raise its limit, or lower the webhook's max_body_bytes", len(body))
 	case resp.StatusCode < 400:

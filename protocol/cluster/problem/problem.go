@@ -110,6 +110,7 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 		l.addAccessSettings(st)
 		l.addMachines(st.GetState())
 		l.addFederation(st, now)
+		l.addGoneWebhooks(st.GetState())
 		l.addSanctions(st.GetState(), now)
 	}
 

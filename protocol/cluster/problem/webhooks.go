@@ -13,6 +13,8 @@ const (
 	MaxWebhookDelay = 10 * time.Minute
 	// WebhookBacklog follows the webhook's name in the cause of that problem.
 	WebhookBacklog = "has undelivered events that are more than 10 minutes old"
+	// WebhookGone is why a webhook is off if its receiver has asked for that. Clusters have stored this text.
+	WebhookGone = "the receiver answered 410 Gone: it wants no more events"
 
 	noWebhookSecret = "it delivers no webhooks, because webhooks.secret is not set"
 )
@@ -32,6 +34,17 @@ func (l *list) confirmMissingSecrets(st *rpc.ClusterStatusResponse) {
 		if slices.ContainsFunc(n.GetKnownProblems().GetReports(), delivers) {
 			*l = slices.DeleteFunc(*l, func(item Item) bool { return item.Cause == noWebhookSecret })
 			return
+		}
+	}
+}
+
+// addGoneWebhooks reports the webhooks that are paused without an operator's decision. No process reads their events, so none
+// reports their backlog.
+func (l *list) addGoneWebhooks(state *rpc.ControlState) {
+	for _, webhook := range state.GetWebhooks().GetWebhooks() {
+		if webhook.GetOff() == WebhookGone {
+			l.add("", "", WebhookBehind.Because(
+				"webhook %s is paused, because its receiver answered 410 Gone; resume it with barrage webhook set %[1]s, or remove it", webhook.GetName()))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,5 +45,20 @@ func TestWebhookBacklogBelongsToNoRegion(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %#v, want %#v", got, want)
+	}
+}
+
+func TestWebhookPausedByItsReceiverIsListed(t *testing.T) {
+	st := cluster("a", 0)
+	st.Nodes[0].KnownProblems.Reports = []*rpc.ProblemReport{{Source: FederationSource + "f1"}}
+	st.State.Webhooks = &rpc.Webhooks{Webhooks: []*rpc.Webhook{
+		{Name: "archive", Off: "maintenance"},
+		{Name: "shop", Off: "the receiver answered 410 Gone: it wants no more events"}, // as 0.5.0 has stored it
+	}}
+
+	got := List(st, time.Time{})
+
+	if len(got) != 1 || got[0].Kind != WebhookBehind || !strings.HasPrefix(got[0].Cause, "webhook shop is paused") {
+		t.Errorf("got %v, want only the pause of shop", got)
 	}
 }
