@@ -73,11 +73,12 @@ func New(cfg Config, region string, m *overload.Manager, log *slog.Logger, reg p
 	}
 
 	c := &Check{
-		cfg: cfg, region: region, client: client, log: log.With("address", client.Name()), met: newMetrics(),
+		cfg: cfg, region: region, client: client, log: log.With("address", client.Name()),
 		users:     limit.NewTable(questionRate, questionBurst, maxDecisions),
 		complaint: rate.Sometimes{Interval: logInterval},
 	}
 	c.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, c, m)
+	c.met = newMetrics(c.calls)
 	if err := c.met.register(reg); err != nil {
 		return nil, errors.Join(fmt.Errorf("register metrics of the admission check: %w", err), client.Close())
 	}
@@ -217,13 +218,11 @@ func (c *Check) Failed(reason string, err error) {
 
 // Paused implements backend.Observer.
 func (c *Check) Paused(err error) {
-	c.met.open.Set(1)
 	c.log.Error("the admission check is not responding; pausing requests to it. Until then admission.connect and the rooms' policies decide", "error", err)
 }
 
 // Resumed implements backend.Observer.
 func (c *Check) Resumed() {
-	c.met.open.Set(0)
 	c.log.Info("the admission check is responding again")
 }
 

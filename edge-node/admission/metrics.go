@@ -13,10 +13,10 @@ type metrics struct {
 	responses map[bool]prometheus.Counter
 	failures  *prometheus.CounterVec
 	seconds   prometheus.Histogram
-	open      prometheus.Gauge
+	open      prometheus.GaugeFunc
 }
 
-func newMetrics() metrics {
+func newMetrics(calls *backend.Calls) metrics {
 	all := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_admission_answers_total", Help: "Decisions of the admission check: allow or refuse."}, []string{"answer"})
 	return metrics{
 		all:       all,
@@ -25,7 +25,7 @@ func newMetrics() metrics {
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "barrage_admission_seconds", Help: "Time until the admission check answered.", Buckets: prometheus.ExponentialBuckets(1e-3, 3, 9), // to 6.6 s
 		}),
-		open: prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_admission_open", Help: "1 while requests to the admission check are paused because it does not respond."}),
+		open: calls.OpenGauge(prometheus.GaugeOpts{Name: "barrage_admission_open", Help: "1 while requests to the admission check are paused because it does not respond."}),
 	}
 }
 

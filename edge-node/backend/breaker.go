@@ -7,6 +7,8 @@ const (
 	breakAfter = 5                      // failed calls in a row that open the breaker
 	minBreak   = 500 * time.Millisecond // the first cooldown
 	maxBreak   = 10 * time.Second       // each failed retry doubles the cooldown, up to this
+	// failureLasts is for how long a service counts as failing after its cooldown, if there is no call to try it with.
+	failureLasts = 5 * time.Minute
 )
 
 // A breaker stops calls to a service that does not respond, so that not every client waits
@@ -70,4 +72,10 @@ func (b *breaker) wait(now time.Time) time.Duration {
 		return 0
 	}
 	return max(b.until.Sub(now), 0)
+}
+
+// isFailing reports whether the breaker is open because of a recent failure. Only a call closes it, and none may
+// come: the edge may have no clients, or no policy may need the service any longer.
+func (b *breaker) isFailing(now time.Time) bool {
+	return b.cooldown != 0 && now.Sub(b.until) < failureLasts
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -145,6 +146,18 @@ func (c *Calls) RetryAfter() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.breaker.wait(time.Now()), minWait)
+}
+
+// OpenGauge returns a metric that is 1 while calls are paused because the service has lately not responded.
+func (c *Calls) OpenGauge(opts prometheus.GaugeOpts) prometheus.GaugeFunc {
+	return prometheus.NewGaugeFunc(opts, func() float64 {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.breaker.isFailing(time.Now()) {
+			return 1
+		}
+		return 0
+	})
 }
 
 func (c *Calls) run(ctx context.Context, place *request, call func(context.Context) error) Outcome {

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -272,4 +274,33 @@ func TestWindowIgnoresIdleTimeBetweenRejections(t *testing.T) {
 			t.Errorf("burst %d without a verdict: congested is %t, want %t", i+2, got, want)
 		}
 	}
+}
+
+func TestOpenGaugeEndsWithoutCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(1, time.Hour)
+		gauge := s.calls.OpenGauge(prometheus.GaugeOpts{Name: "open"})
+		fail := func() {
+			s.send(t.Context(), final, 1)
+			s.calls.Wait()
+		}
+		expect := func(when string, want float64) {
+			t.Helper()
+			if got := testutil.ToFloat64(gauge); got != want {
+				t.Errorf("%s: got %v, want %v", when, got, want)
+			}
+		}
+
+		for range breakAfter {
+			fail()
+		}
+		time.Sleep(time.Minute)
+		expect("a minute after the failures", 1)
+
+		time.Sleep(failureLasts)
+		expect("long after the last call", 0)
+
+		fail()
+		expect("after one more failure", 1)
+	})
 }

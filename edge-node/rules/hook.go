@@ -58,7 +58,7 @@ type hookMetrics struct {
 	responses [actions]prometheus.Counter
 	failures  *prometheus.CounterVec
 	seconds   prometheus.Histogram
-	open      prometheus.Gauge // 1 while the circuit breaker is open, and no requests are sent
+	open      prometheus.GaugeFunc // 1 while the circuit breaker is open, and no requests are sent
 }
 
 // NewHook creates the client, or returns nil if no address is configured. It connects when the first message is
@@ -105,7 +105,7 @@ func (h *Hook) registerMetrics(reg prometheus.Registerer) error {
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "barrage_filter_hook_seconds", Help: "Time until the moderation hook answered.", Buckets: prometheus.ExponentialBuckets(500e-6, 3, 9), // to 3.3 s
 		}),
-		open: prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open", Help: "1 while requests to the moderation hook are paused because it does not respond."}),
+		open: h.calls.OpenGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open", Help: "1 while requests to the moderation hook are paused because it does not respond."}),
 	}
 
 	for i := range actions {
@@ -162,13 +162,11 @@ func (h *Hook) Failed(reason string, err error) {
 
 // Paused implements backend.Observer.
 func (h *Hook) Paused(err error) {
-	h.met.open.Set(1)
 	h.log.Error("the moderation hook is not responding; pausing requests to it. Until then each room's hook policy decides", "error", err)
 }
 
 // Resumed implements backend.Observer.
 func (h *Hook) Resumed() {
-	h.met.open.Set(0)
 	h.log.Info("the moderation hook is responding again")
 }
 
