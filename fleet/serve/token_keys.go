@@ -58,7 +58,24 @@ func (f *keyFollower) openRotation() []string {
 
 // Rotate takes a step of a rotation. The previous step may have been taken on another machine.
 func (f *keyFollower) Rotate(ctx context.Context, step tokenkey.Step, algorithm string) error {
-	offers := f.pull(ctx)
+	m, err := readMachine(f.dir)
+	if err != nil {
+		return err
+	}
+	offers, err := f.adoptNewest(ctx, m)
+	if err != nil {
+		return err
+	}
+
+	// A step gives this machine's keys the highest version, so all others copy them. If it has missed a rotation, that would bring
+	// the withdrawn key back, and remove the present one. In any majority, one machine knows that rotation.
+	responding := len(offers) + 1
+	coreMachines := len(m.Peers) + 1
+	if responding <= coreMachines/2 {
+		return fmt.Errorf("it has the keys of only %d of %d core machines, so it may have missed a rotation; "+
+			"check barrage status, and repeat this command on a machine that reaches most of them", responding, coreMachines)
+	}
+
 	if step == tokenkey.Add {
 		if err := f.checkAgreement(offers); err != nil {
 			return err
@@ -99,28 +116,30 @@ type keyOffer struct {
 	address string
 }
 
-// pull copies newer keys, and returns all that were offered. An error is only logged, because status names a machine
-// that stays behind.
-func (f *keyFollower) pull(ctx context.Context) []keyOffer {
-	offers, err := f.fetchOffers(ctx)
-	if len(offers) > 0 {
-		newest := slices.MaxFunc(offers, func(a, b keyOffer) int { return cmp.Compare(a.Version, b.Version) })
-		err = f.Adopt(newest.Keys)
+// pull copies newer keys. An error is only logged, because status names a machine that stays behind.
+func (f *keyFollower) pull(ctx context.Context) {
+	m, err := readMachine(f.dir) // its list of peers changes
+	if err == nil {
+		_, err = f.adoptNewest(ctx, m)
 	}
 	f.problem.set(inSection("the keys for tokens cannot be updated", err), f.log)
-	return offers
 }
 
-// fetchOffers asks all other core machines at once. It leaves out those that do not respond.
-func (f *keyFollower) fetchOffers(ctx context.Context) ([]keyOffer, error) {
-	m, err := readMachine(f.dir) // its list of peers changes
-	if err != nil || len(m.Peers) == 0 {
-		return nil, err
+// adoptNewest asks all other core machines at once, and copies the newest keys. It returns the offers of those that respond.
+func (f *keyFollower) adoptNewest(ctx context.Context, m machine) ([]keyOffer, error) {
+	if len(m.Peers) == 0 {
+		return nil, nil
 	}
 
 	call := func(ctx context.Context, address string, pins enroll.Pins, caller *pki.Credentials) (keyOffer, error) {
 		keys, err := enroll.TokenKeys(ctx, address, pins, caller, enroll.KeysRequest{Purpose: f.Purpose()})
 		return keyOffer{keys, address}, err
 	}
-	return askPeers(ctx, m, f.addresses.Load(), m.Peers, call)
+	offers, err := askPeers(ctx, m, f.addresses.Load(), m.Peers, call)
+	if len(offers) == 0 {
+		return nil, err
+	}
+
+	newest := slices.MaxFunc(offers, func(a, b keyOffer) int { return cmp.Compare(a.Version, b.Version) })
+	return offers, f.Adopt(newest.Keys)
 }
