@@ -165,7 +165,7 @@ func (r rotation) finish(ctx context.Context, force bool) error {
 
 	view.Absent = r.warnOfAbsent(status)
 	if !hasSeveral(before) {
-		return r.printNotOpen(view, before, "barrage serve rotate-key")
+		return r.printNotOpen(view, before)
 	}
 	return r.Printf(view, "the edges no longer accept %s\nnext: replace your copy of %s, because a restore with the old copy would accept it again", strings.Join(view.Removed, ", "), r.keysDir)
 }
@@ -182,10 +182,10 @@ func (r rotation) warnIfOpenAlready(view rotationView) {
 }
 
 // printNotOpen reports a repeated --finish. It must not look like the end of a key that has just leaked.
-func (r rotation) printNotOpen(view rotationView, keys tokenkey.Keys, beginCommand string) error {
+func (r rotation) printNotOpen(view rotationView, keys tokenkey.Keys) error {
 	view.Repeated = true
 	return r.Printf(view, "nothing was changed, because the last rotation ended at %s; the key %s is still accepted\nto replace that key, run %s first",
-		human.Time(time.UnixMilli(keys.Version)), strings.Join(view.Accepted, ", "), beginCommand)
+		human.Time(time.UnixMilli(keys.Version)), strings.Join(view.Accepted, ", "), r.purpose.RotateCommand())
 }
 
 // checkUsers returns an error if the end of an open rotation could lock a back end out.
@@ -273,6 +273,22 @@ func (r rotation) keysOf(ctx context.Context, server string, step tokenkey.Step)
 // await waits until all attached edges report their keys, and none is behind. complaint is the format of the
 // error, for the names of those that are.
 func (r rotation) await(ctx context.Context, complaint string, isBehind func(access.Edge) bool) (*rpc.ClusterStatusResponse, error) {
+	return r.awaitStatus(ctx, func(status *rpc.ClusterStatusResponse) error {
+		edges := access.Edges(status)
+		behind := slices.DeleteFunc(slices.Clone(edges), func(edge access.Edge) bool { return edge.Set != nil && !isBehind(edge) })
+		switch {
+		case len(edges) == 0:
+			return errors.New("no edge is attached to core; check barrage status")
+		case len(behind) > 0:
+			return fmt.Errorf(complaint, access.Names(behind))
+		}
+		return nil
+	})
+}
+
+// awaitStatus waits for a status that passes a check. Each attempt gets a new one, because a machine that has just failed counts
+// as serving until its lease ends.
+func (r rotation) awaitStatus(ctx context.Context, check func(*rpc.ClusterStatusResponse) error) (*rpc.ClusterStatusResponse, error) {
 	var waitingFor error
 	for {
 		status, err := r.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
@@ -281,21 +297,12 @@ func (r rotation) await(ctx context.Context, complaint string, isBehind func(acc
 		}
 
 		if err == nil {
-			edges := access.Edges(status)
-			behind := slices.DeleteFunc(slices.Clone(edges), func(edge access.Edge) bool { return edge.Set != nil && !isBehind(edge) })
-			switch {
-			case len(edges) == 0:
-				waitingFor = errors.New("no edge is attached to core; check barrage status")
-			case len(behind) > 0:
-				waitingFor = fmt.Errorf(complaint, access.Names(behind))
-			default:
-				return status, nil
-			}
+			waitingFor = check(status)
 		}
-
-		select {
-		case <-time.After(checkEdgesEvery):
-		case <-ctx.Done():
+		if waitingFor == nil {
+			return status, nil
+		}
+		if !sleep(ctx, checkEdgesEvery) {
 			return nil, fmt.Errorf("%w; then repeat this command", waitingFor)
 		}
 	}

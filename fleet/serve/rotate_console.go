@@ -8,6 +8,8 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/serve/tokenkey"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/addition"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // A consoleRotation replaces the key for console links and admin tokens. Only core machines have it.
@@ -19,25 +21,36 @@ func (r consoleRotation) run(ctx context.Context, finish bool) error {
 		steps = []tokenkey.Step{tokenkey.Remove}
 	}
 
+	status, err := r.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	if err := checkConsolesFollow(status.GetState()); err != nil {
+		return err
+	}
+
 	before, err := r.keysOf(ctx, r.server, "")
 	if err != nil {
 		return err
 	}
 
 	var view rotationView
-	var status *rpc.ClusterStatusResponse
 	for _, step := range steps {
 		if view, err = r.step(ctx, step); err != nil {
 			return err
 		}
-		if status, err = r.awaitMachines(ctx, view.Accepted); err != nil {
+
+		status, err = r.awaitStatus(ctx, func(status *rpc.ClusterStatusResponse) error {
+			return r.checkMachines(ctx, status.GetState(), view.Accepted)
+		})
+		if err != nil {
 			return err
 		}
 	}
 
 	view.Absent = r.warnOfAbsent(status)
 	if finish && !hasSeveral(before) {
-		return r.printNotOpen(view, before, "barrage serve rotate-key --console")
+		return r.printNotOpen(view, before)
 	}
 	if !finish {
 		view.Repeated = slices.Equal(view.Accepted, before.Open())
@@ -50,22 +63,31 @@ func (r consoleRotation) run(ctx context.Context, finish bool) error {
 		strings.Join(view.Removed, ", "), r.keysDir)
 }
 
-// awaitMachines waits until all core machines that serve have the given keys.
-func (r consoleRotation) awaitMachines(ctx context.Context, accepted []string) (*rpc.ClusterStatusResponse, error) {
-	status, err := r.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return nil, err
-	}
-
-	for _, m := range machinesOf(status.GetState()) {
-		node := rpc.NodeNamed(status.GetState().GetNodes(), m.Name)
-		for node != nil && m.Serving && !r.hasKeys(ctx, node.GetAddress(), accepted) {
-			if !sleep(ctx, checkEdgesEvery) {
-				return nil, fmt.Errorf("%s has not taken the keys; check its log, or upgrade it, and then repeat this command", m.Name)
-			}
+// checkConsolesFollow returns an error if a core machine would keep the old key, because its release is too old to copy the new one.
+func checkConsolesFollow(state *rpc.ControlState) error {
+	var tooOld []string
+	for _, node := range state.GetNodes() {
+		if !node.GetRemoved() && node.GetLevel() < addition.LevelConsoleKey {
+			tooOld = append(tooOld, rpc.NodeName(node.GetId()))
 		}
 	}
-	return status, nil
+
+	if len(tooOld) > 0 {
+		return fmt.Errorf("nothing was changed: an older release runs on %s; upgrade and restart all core machines, or remove those that are lost",
+			operator.Printable(strings.Join(tooOld, ", ")))
+	}
+	return nil
+}
+
+// checkMachines returns an error if a core machine that serves lacks the given keys.
+func (r consoleRotation) checkMachines(ctx context.Context, state *rpc.ControlState, accepted []string) error {
+	for _, m := range machinesOf(state) {
+		node := rpc.NodeNamed(state.GetNodes(), m.Name)
+		if node != nil && m.Serving && !r.hasKeys(ctx, node.GetAddress(), accepted) {
+			return fmt.Errorf("%s has not taken the keys; check its log", operator.Printable(m.Name))
+		}
+	}
+	return nil
 }
 
 func (r consoleRotation) hasKeys(ctx context.Context, server string, accepted []string) bool {

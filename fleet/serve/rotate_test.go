@@ -1,10 +1,12 @@
 package serve
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/access"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func TestFinishWaitsUntilTheBackEndHasSwitched(t *testing.T) {
@@ -28,5 +30,18 @@ func TestFinishWaitsUntilTheBackEndHasSwitched(t *testing.T) {
 		if err := checkKeyUsage(tc.oldKey, tc.newKey, now); (err == nil) != tc.allowed {
 			t.Errorf("%s: got %v, want allowed: %t", name, err, tc.allowed)
 		}
+	}
+}
+
+func TestConsoleRotationNamesMachinesOfAnOlderRelease(t *testing.T) {
+	state := &rpc.ControlState{Level: 5, Nodes: []*rpc.Node{
+		{Id: "upgraded", Level: 6},
+		{Id: "removed", Level: 5, Removed: true},
+	}}
+	succeed(t, checkConsolesFollow(state))
+
+	state.Nodes = append(state.Nodes, &rpc.Node{Id: "old.2", Level: 5})
+	if err := checkConsolesFollow(state); err == nil || !strings.Contains(err.Error(), "runs on old;") {
+		t.Errorf("got %v, want a refusal that names only the machine old", err)
 	}
 }

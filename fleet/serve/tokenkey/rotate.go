@@ -105,7 +105,7 @@ func (s *Store) removeOthers(present Keys, accepted []string, rotation Rotation)
 	case len(accepted) == 1 && len(present.Removed) > 0:
 		return nil // this step is repeated
 	case len(accepted) == 1 || !isNewest(present.Private, accepted):
-		return errors.New("there is no new key yet; run barrage serve rotate-key without --finish first")
+		return fmt.Errorf("there is no new key yet; run %s without --finish first", s.purpose.RotateCommand())
 	}
 
 	public, err := publicHalf(present.Private)

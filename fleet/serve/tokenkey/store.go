@@ -38,6 +38,14 @@ func (p Purpose) PrivateFile() string { return string(p) + ".key" }
 // PublicFile returns the name of the file with the accepted keys.
 func (p Purpose) PublicFile() string { return string(p) + ".pub" }
 
+// RotateCommand returns the command that begins a rotation.
+func (p Purpose) RotateCommand() string {
+	if p == Admin {
+		return "barrage serve rotate-key --console"
+	}
+	return "barrage serve rotate-key"
+}
+
 // rotationFile is missing before the first rotation.
 func (p Purpose) rotationFile() string { return string(p) + ".json" }
 

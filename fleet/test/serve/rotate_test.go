@@ -150,11 +150,17 @@ func TestRotationEndsConsoleLinks(t *testing.T) {
 	t.Parallel()
 	a := newHost(t, "a").start()
 	b := newHost(t, "b").start("--join", a.run("serve", "invite"))
+	lost := newHost(t, "lost").start("--join", a.run("serve", "invite"))
+	a.prints("any one core node", "status")
 	oldLink := a.run("serve", "console")
 	if _, err := a.try("serve", "console", "--ttl", "25h"); err == nil {
 		t.Error("a link may outlast a revocation")
 	}
 
+	a.fails("run barrage serve rotate-key --console without --finish", "serve", "rotate-key", "--console", "--finish")
+
+	// A machine that has just failed still counts as serving for a while.
+	lost.Kill()
 	a.run("serve", "rotate-key", "--console")
 	if !b.consoleAccepts(oldLink) {
 		t.Error("the old link is refused during the rotation")

@@ -15,6 +15,7 @@ const (
 	LevelRevokeStaff     = 6 // a revocation can apply to admin tokens and console sessions
 	LevelWithdrawTokens  = 6 // the join tokens that are unused can be withdrawn
 	LevelReplaceCA       = 6 // machines of "barrage serve" can trust several CAs
+	LevelConsoleKey      = 6 // they copy the console's key from each other. Only their releases need this level, not the cluster
 )
 
 // ChatKind stands in a policy's member_kinds for messages that have a text and no kind.
