@@ -29,6 +29,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -170,18 +171,38 @@ func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.C
 		return x.undoDevSettings(ctx, core, state)
 	case x.newKeys:
 		fmt.Fprintf(x.out, "Warning: %s was empty, so all keys are new. Earlier tokens and secrets of webhooks do not work.\n", x.m.path(keysDir))
-	case !x.cfg.Auth.Configured():
-		if err := x.printTokenKeyAge(); err != nil {
+	default:
+		if err := x.printKeyAges(); err != nil {
 			return err
 		}
 	}
 	return x.removeMachines(ctx, core, state)
 }
 
-// printTokenKeyAge lets the operator notice a copy of the keys from before a rotation. The restore cannot know that
-// itself, because backups contain no keys, and may be older than the rotation too.
-func (x importer) printTokenKeyAge() error {
-	keys, err := tokenkey.NewStore(x.m.path(keysDir), tokenkey.Chat, false).Read()
+// printKeyAges lets the operator notice a copy of the keys from before one was replaced. The restore cannot know that
+// itself, because backups contain no keys, and may be older than the replacement too.
+func (x importer) printKeyAges() error {
+	fmt.Fprintf(x.out, "Check the dates of the keys in %s. If you have replaced one since, the old one works again, so repeat that:\n", x.m.path(keysDir))
+
+	if !x.cfg.Auth.Configured() {
+		if err := x.printRotation("the token key", tokenkey.Chat); err != nil {
+			return err
+		}
+	}
+	if err := x.printRotation("the console's key", tokenkey.Admin); err != nil {
+		return err
+	}
+
+	ca, err := pki.LoadCA(x.m.path(keysDir))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(x.out, "  - the CA was created on %s (barrage serve replace-ca)\n", ca.Created().UTC().Format(time.DateOnly))
+	return nil
+}
+
+func (x importer) printRotation(name string, purpose tokenkey.Purpose) error {
+	keys, err := x.m.keyStore(purpose).Read()
 	if err != nil {
 		return err
 	}
@@ -190,8 +211,7 @@ func (x importer) printTokenKeyAge() error {
 	if keys.Version > 0 {
 		age = "was last rotated on " + time.UnixMilli(keys.Version).UTC().Format(time.DateOnly)
 	}
-	fmt.Fprintf(x.out, "The token key in %s %s. If you have rotated it since, the old key works again: "+
-		"replace it with barrage serve rotate-key.\n", x.m.path(keysDir), age)
+	fmt.Fprintf(x.out, "  - %s %s (%s)\n", name, age, purpose.RotateCommand())
 	return nil
 }
 

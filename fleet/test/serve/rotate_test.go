@@ -94,7 +94,7 @@ func TestRotateKey(t *testing.T) {
 	off.loseData().start("--restore", backup)
 	wantAccepted(t, "the old key after a restore", oldToken, false, off)
 	wantAccepted(t, "the new key after a restore", newToken, true, off)
-	off.await("was last rotated on", off.log)
+	off.await("the token key was last rotated on", off.log)
 }
 
 func TestRepeatedRotationLocksNobodyOut(t *testing.T) {
@@ -187,7 +187,10 @@ func TestRestoreWithKeysFromBeforeARotation(t *testing.T) {
 	backup := lost.backup()
 	lost.Kill()
 
-	replacement.start("--restore", backup).await("has never been rotated", replacement.log)
+	replacement.start("--restore", backup)
+	for _, hint := range []string{"the token key has never been rotated", "the console's key has never been rotated", "the CA was created on"} {
+		replacement.await(hint, replacement.log)
+	}
 	replacement.run("serve", "rotate-key")
 	replacement.run("serve", "rotate-key", "--finish", "--force")
 

@@ -152,6 +152,9 @@ func bundle(all []*x509.Certificate) (text []byte) {
 // Issued returns when a CA of this package has issued a certificate, in whole seconds.
 func Issued(certificate *x509.Certificate) time.Time { return certificate.NotBefore.Add(clockSkew) }
 
+// Created returns when this CA was created.
+func (ca *CA) Created() time.Time { return Issued(ca.cert) }
+
 // OlderThan reports whether this CA was created before another.
 func (ca *CA) OlderThan(other *CA) bool { return ca.cert.NotBefore.Before(other.cert.NotBefore) }
 
