@@ -53,7 +53,8 @@ func (m *Monitor) Troubled() bool {
 }
 
 var (
-	errRemoved = errors.New("this node was removed from the cluster: stop it. To add it again, run barrage core set-aside, which keeps its data, and start it")
+	errRemoved = errors.New("this node was removed from the cluster: stop it. To add it again, run barrage core set-aside, which keeps its data, " +
+		"and start it (barrage serve: join again with a new token and an empty directory)")
 
 	// ErrNoLeader is replica.ErrNoLeader for a shard whose requests this node only forwards.
 	ErrNoLeader = errors.New("this node has no replica of the shard, and reaches no leader of it")

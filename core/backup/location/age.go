@@ -69,7 +69,7 @@ func (ids Identities) decryptIfNeeded(file io.Reader) (io.Reader, error) {
 	}
 
 	if len(ids) == 0 {
-		return nil, errors.New("this backup is encrypted: name the file with its secret key in --identity")
+		return nil, errors.New("this backup is encrypted: name the file with its secret key in --identity (barrage serve: --restore-identity)")
 	}
 	r, err := age.Decrypt(from, ids...)
 	if _, none := errors.AsType[*age.NoIdentityMatchError](err); none {

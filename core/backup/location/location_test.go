@@ -109,6 +109,14 @@ func testKeep(t *testing.T, name string, count func() int) {
 	}
 }
 
+func TestMissingIdentityNamesTheFlagOfServe(t *testing.T) {
+	_, err := contents(t, location.Pipe, strings.NewReader("age-encryption.org/v1\n"))
+
+	if err == nil || !strings.Contains(err.Error(), "--restore-identity") {
+		t.Errorf("got %v, want an error that names --restore-identity", err)
+	}
+}
+
 func TestEncryptedBackupDetectsEveryChangedByte(t *testing.T) {
 	need.Tier(t, need.Slow)
 	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have

@@ -167,6 +167,9 @@ func TestAuditLogHasOnlyRemovalsThatHappened(t *testing.T) {
 	if !audited(b) {
 		t.Error("the audit log lacks the removal")
 	}
+
+	// Core's own remedy does not bring a machine back.
+	a.prints("join again with a new token", "status")
 }
 
 func TestReplaceCANeverReturnsToTheOldOne(t *testing.T) {
