@@ -214,6 +214,11 @@ func (r rotation) checkUsers(ctx context.Context, keys tokenkey.Keys) error {
 
 func (r rotation) judgeUsage(ctx context.Context, status *rpc.ClusterStatusResponse) error {
 	oldKeys, newKey := access.RotationUsage(access.Edges(status))
+	if newKey.First.IsZero() {
+		if err := r.checkSwitched(); err != nil {
+			return inSection("nothing was removed", err)
+		}
+	}
 	if err := checkKeyUsage(oldKeys, newKey, time.Now()); err != nil {
 		return fmt.Errorf("nothing was removed: %w; if the old key has leaked, add --force", err)
 	}
@@ -236,6 +241,17 @@ func (r rotation) judgeUsage(ctx context.Context, status *rpc.ClusterStatusRespo
 		return nil
 	}
 	return inSection("nothing was removed", r.Confirm(ctx, "Does every server of your back end sign with the new key?"))
+}
+
+// checkSwitched returns an error if there is no new key to give to a back end. It reads the files, because the server sends
+// operators no private key.
+func (r rotation) checkSwitched() error {
+	keys, err := tokenkey.NewStore(r.keysDir, r.purpose, true).Read()
+	if err != nil || keys.HasSwitched() {
+		return err
+	}
+	return fmt.Errorf("%s still has the old key, so the rotation may have been interrupted; repeat %s without --finish",
+		filepath.Join(r.keysDir, r.purpose.PrivateFile()), r.purpose.RotateCommand())
 }
 
 // checkKeyUsage returns an error unless the edges have seen the back end switch to the new key.

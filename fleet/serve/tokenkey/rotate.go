@@ -53,7 +53,7 @@ func (s *Store) Apply(step Step, algorithm string, now time.Time) error {
 
 func (s *Store) add(present Keys, accepted []string, algorithm string, rotation Rotation) error {
 	// The back end may have the new key already, so a second one would lock it out at the end of the rotation.
-	hasNewKey := isNewest(s.next, accepted) || hasSwitched(present)
+	hasNewKey := isNewest(s.next, accepted) || present.HasSwitched()
 	if hasNewKey && algorithm == present.Algorithm() {
 		return nil
 	}
@@ -76,14 +76,14 @@ func (s *Store) add(present Keys, accepted []string, algorithm string, rotation 
 	return s.writePublic(slices.Concat(present.Public, []byte("\n"), public))
 }
 
-// hasSwitched reports whether a rotation is open, and its new key signs.
-func hasSwitched(present Keys) bool {
-	open := present.Open()
-	return open != nil && isNewest(present.Private, open)
+// HasSwitched reports whether a rotation is open, and its new key signs. It needs the private key.
+func (k Keys) HasSwitched() bool {
+	open := k.Open()
+	return open != nil && isNewest(k.Private, open)
 }
 
 func (s *Store) switchToNext(present Keys, accepted []string, rotation Rotation) error {
-	if hasSwitched(present) {
+	if present.HasSwitched() {
 		return nil
 	}
 	if !isNewest(s.next, accepted) {

@@ -104,6 +104,14 @@ func TestRepeatedRotationLocksNobodyOut(t *testing.T) {
 	oldToken := a.userToken()
 	a.publish(oldToken, "old", stored)
 
+	// After a command that was interrupted, tokens.key still has the old key.
+	operator, err := pki.Load(filepath.Join(a.dir, "operator"), nil)
+	succeed(t, err)
+	pins := enroll.PinsOf([]byte(read(t, a.dir, "keys", pki.FileCA)))
+	_, err = enroll.TokenKeys(t.Context(), a.core, pins, operator, enroll.KeysRequest{Step: tokenkey.Add, Algorithm: token.ES256})
+	succeed(t, err)
+	a.fails("still has the old key", "serve", "rotate-key", "--finish")
+
 	a.run("serve", "rotate-key", "--token-algorithm", "ES256")
 	newKey := read(t, a.dir, "keys", tokenkey.PrivateFile)
 	a.run("serve", "rotate-key")
