@@ -22,7 +22,8 @@ import (
 // DefaultTimeout is how long a node or a target may make no progress.
 const DefaultTimeout = 2 * time.Minute
 
-// cleanUpTimeout is how long a backup that has failed may take to remove its file. Its target may hang.
+// cleanUpTimeout is how long a backup that has failed or was interrupted may take to remove its file, or to record it.
+// Its target and its node may hang.
 const cleanUpTimeout = time.Second
 
 // maxNameConflicts is how often a backup is taken again because concurrent jobs have used its name. One of them
@@ -234,11 +235,15 @@ func (a *attempt) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// confirm tells the cluster that the backup is stored.
 func (a *attempt) confirm(ctx context.Context, core rpc.BackupsClient) {
-	ctx, cancel := context.WithTimeout(ctx, a.Core.Timeout)
+	// A server that stops now will not take this backup again, so an interruption leaves a moment to record it.
+	callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Core.Timeout)
 	defer cancel()
+	stopWatching := context.AfterFunc(ctx, func() { time.AfterFunc(cleanUpTimeout, cancel) })
+	defer stopWatching()
 
-	res, err := core.Confirm(ctx, &rpc.BackupStored{SettingsOnly: a.SettingsOnly, Bytes: uint64(a.result.Bytes)})
+	res, err := core.Confirm(callCtx, &rpc.BackupStored{SettingsOnly: a.SettingsOnly, Bytes: uint64(a.result.Bytes)})
 	if err := cmp.Or(err, res.Err()); err != nil {
 		a.Reporter.Warnf("the backup is good, but the cluster has not recorded it, so the alert does not know of it: %v", rpc.Explain(err, a.Core.Server))
 	}
