@@ -132,6 +132,7 @@ test("a mention is the longest known name, in every script", () => {
     ["@철수님", ["@철수"]],
     ["@İPEK @ΟΔΥΣΣΕΥΣ.", ["@İPEK", "@ΟΔΥΣΣΕΥΣ"]],
     ["@ @", []],
+    ["https://video.example/@Ada?by=@Ada @İpek/@Ada", ["@İpek", "@Ada"]],
   ]) {
     const pieces = splitMentions(text, (name) => known.has(name));
     assert.deepEqual(found(pieces), want, text);
@@ -208,6 +209,12 @@ test("a link is what its text says, and only where the site allows it", (t) => {
     ["https://a.example", undefined, [], { moderator: true }],
     ["(see https://a.example/x?y=1).", "all", ["https://a.example/x?y=1"]],
     ["看https://a.example:8443/Go_(game)很好", "all", ["https://a.example:8443/Go_(game)"]],
+    [
+      "https://a.example/c++, https://a.example/?q[]=1&f[a][0]=2",
+      "all",
+      ["https://a.example/c++", "https://a.example/?q[]=1&f[a][0]=2"],
+    ],
+    ["https://a.example/x[doge]", "all", ["https://a.example/x"]],
     ["javascript:alert(1) data:text/html,x ftp://a.example", "all", []],
     ["https://a.example@b.example https://b\u0430nk.example", "all", []],
     ["HTTPS://WWW.A.example/ https://nota.example https://a.example.b.example", "a.example", ["HTTPS://WWW.A.example/"]],

@@ -4,10 +4,11 @@ import { warn } from "./context.js";
 import { joins } from "./mentions.js";
 
 /**
- * Matches `https://example.com:8443/wiki/Go_(game)?a=b`, and captures the host. It takes only ASCII, because letters of other scripts
+ * Matches `https://example.com:8443/wiki/Go_(game)?a[]=b`, and captures the host. It takes only ASCII, because letters of other scripts
  * can imitate a host, and Chinese text follows without a space. Punctuation at the end belongs to the sentence.
  */
-const address = /https?:\/\/((?:[a-z\d-]+\.)*[a-z\d-]+)(?::\d+)?(?:(?=[/?#])(?:[\w!#-'*-/:;=?@~]*(?:[\w/=-]|\([\w%]*\)))*)?/gi;
+const address =
+  /https?:\/\/((?:[a-z\d-]+\.)*[a-z\d-]+)(?::\d+)?(?:(?=[/?#])(?:[\w!#-'*-/:;=?@~]*(?:[\w/=+-]|\([\w%]*\)|(?:\[[\w%]*\])+=))*)?/gi;
 
 let parsed: { attribute?: string; words: string[] } = { words: [] };
 

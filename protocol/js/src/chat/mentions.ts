@@ -16,12 +16,16 @@ export function joins(before: string, after: string): boolean {
   return /\p{M}/u.test(after) || (spacedWord.test(before) && spacedWord.test(after));
 }
 
-/** The indexes at which a mention may begin. An @ inside a word is part of an email address. */
+/** The indexes at which a mention may begin. An @ inside a word is part of an email address, and one after :// of a URL. */
 export function mentionSigns(text: string): number[] {
   const indexes: number[] = [];
-  const sign = /[@＠]/g;
-  for (let count = 0; count < maxSigns && sign.test(text); count++) {
-    const index = sign.lastIndex - 1;
+  const signOrUrl = /([@＠])|:\/\/[!-~]*/g;
+  for (let count = 0; count < maxSigns; count++) {
+    const match = signOrUrl.exec(text);
+    if (!match) break;
+
+    const { index, 1: sign } = match;
+    if (!sign) continue;
 
     // While the viewer types, nothing may follow the sign yet.
     if (!joins(text.charAt(index - 1), text[index + 1] ?? "a")) indexes.push(index);
