@@ -116,6 +116,28 @@ test("a reminder shows only a paid message, and a purge removes it", async (t) =
   await until(() => textOf(chat, "ticker") === "");
 });
 
+test("notices and paid messages return with a viewer whose reconnect() has failed once", async (t) => {
+  const { heard, publish } = serve(t);
+  publish("events", "status", "The stream starts", { seconds: 600 });
+  publish("events", "news", "Hello", { seconds: 600 });
+  publish("lobby", "highlight", "thanks", { label: "$9", seconds: 600 });
+  let isOffline = false;
+  const chat = await mount({ events: "events", token: () => (isOffline ? Promise.reject(new Error("offline")) : "ada") });
+  await until(() => heard.length === 2);
+
+  isOffline = true;
+  chat.reconnect();
+  await until(() => textOf(chat, "announcement") === "");
+  publish("events", "status", "", { seconds: 0 });
+  publish("events", "score", "", { seconds: 600 });
+
+  isOffline = false;
+  chat.reconnect();
+  await until(() => textOf(chat, "announcement") === "Hello");
+  await until(() => textOf(chat, "ticker") === "$9 sue thanks");
+  assert.equal(heard.filter(({ kind }) => kind === "score").length, 1);
+});
+
 test("ignored may be an attribute, as React 18 writes an array", async (t) => {
   serve(t);
   const chat = await mount();

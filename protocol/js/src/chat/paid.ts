@@ -40,6 +40,7 @@ export class PaidTicker {
     this.banner = new Banner(this.element, hold);
 
     room.on("message", (message) => this.add(message));
+    room.on("messages", () => this.addListed());
     room.on("retract", (seq) => this.remove((message) => message.seq === seq));
     room.on("purge", ({ user, seq }) => this.remove((message) => message.seq < seq && [message.sender, "*"].includes(user)));
     room.on("reset", () => {
@@ -95,13 +96,18 @@ export class PaidTicker {
     this.redraw();
   }
 
+  /** What history adds to the list has no event, for example when a user returns after a sign-out. */
+  private addListed(): void {
+    for (const entry of this.desk.room.messages) if (!this.known.has(entry.seq)) this.add(entry);
+  }
+
   /** Finds the paid messages from before the join: among the room's last messages, and by the site's reminders. */
   private restore(): void {
     const { room, events } = this.desk;
     const { known } = this;
     if (room.state.phase !== "joined") return;
 
-    for (const entry of room.messages) if (!known.has(entry.seq)) this.add(entry);
+    this.addListed();
 
     const reminders = events.current.filter(({ kind }) => kind === "paid").map(termsOf);
     for (const { seq } of reminders.sort(byRank).slice(0, maxShown)) {

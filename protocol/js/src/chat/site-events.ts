@@ -41,33 +41,40 @@ export class SiteEvents implements EventFeed {
     const { name } = room;
     this.rooms.set(name, room);
 
-    // The client may have had the room open, and does not repeat its events.
+    let oldestSeq = Infinity;
+    const take = (message: Message) => {
+      oldestSeq = Math.min(oldestSeq, message.seq);
+      if (isEvent(message)) this.take(name, message);
+    };
+
+    // The client does not repeat its events. It may have had the room open, or refill the list from history after a sign-out.
     const takeListed = () => {
-      for (const entry of room.messages) this.take(name, entry);
+      const listed = room.messages.filter((entry) => entry.status === "sent" && isEvent(entry));
+      const newest = new Map(listed.map((entry) => [topicOf(name, entry), entry]));
+      listed.filter((entry) => entry.seq < oldestSeq && newest.get(topicOf(name, entry)) === entry).forEach(take);
+      oldestSeq = Math.min(oldestSeq, listed[0]?.seq ?? Infinity);
     };
     takeListed();
 
-    room.on("message", (message) => this.take(name, message));
+    room.on("message", take);
+    room.on("messages", takeListed);
     room.on("retract", (seq) => this.forget(name, seq));
     room.on("hide", (seqs) => {
       for (const seq of seqs) this.forget(name, seq);
     });
     room.on("reset", () => {
       this.forget(name);
+      oldestSeq = Infinity;
       takeListed();
     });
     room.on("state", ({ phase, error }) => phase === "lost" && warn(`cannot join ${name}:`, error?.message));
   }
 
   private take(room: string, message: Message): void {
-    // The room's policy should keep members out. If it does not, they still cannot speak for the site.
-    if (!message.backEnd || message.shadow) return;
-
-    const { value, seq, endsAt } = termsOf(message);
+    const { value, endsAt } = termsOf(message);
     const event = { ...message, room, value, endsAt, live: !!message.live };
 
-    // Each reminder of a paid message stands by itself. Any other event replaces the previous one of its kind.
-    const topic = `${room} ${message.kind} ${message.kind === "paid" ? seq : ""}`;
+    const topic = topicOf(room, message);
     for (const [other, earlier] of this.newest) if (other === topic || earlier.endsAt <= Date.now()) this.newest.delete(other);
     this.newest.set(topic, event);
 
@@ -86,4 +93,14 @@ export class SiteEvents implements EventFeed {
     }
     for (const call of this.listeners) call();
   }
+}
+
+/** The room's policy should keep members out. If it does not, they still cannot speak for the site. */
+function isEvent({ backEnd, shadow }: Message): boolean {
+  return !!backEnd && !shadow;
+}
+
+/** Each reminder of a paid message stands by itself. Any other event replaces the previous one of its kind. */
+function topicOf(room: string, message: Message): string {
+  return `${room} ${message.kind} ${message.kind === "paid" ? termsOf(message).seq : ""}`;
 }
