@@ -366,3 +366,43 @@ for (const [name, earlier, want] of [
     );
   });
 }
+
+for (const [name, action, earlier, want] of [
+  ["lifts a first ban", "ban", undefined, []],
+  ["keeps an earlier ban", "ban", { reason: "threats" }, [["ban", "threats", undefined]]],
+  ["returns to a shorter timeout", "mute", { reason: "shouting", for: 300_000 }, [["mute", "shouting", 5]]],
+]) {
+  test(`Undo ${name}`, async (t) => {
+    const server = serve(t);
+    const { lobby, chat } = await moderate(server);
+    const client = createClient({ endpoints: endpoint, token: "max" });
+    t.after(() => client.close());
+    lobby.role("max", "moderator");
+    const asMax = client.room("lobby");
+    if (earlier) await asMax.moderate({ action, user: "eve", ...earlier });
+
+    for (let i = 0; i < 2; i++) buttonOf(chat, action === "ban" ? "Ban" : "Time out").click();
+    await until(() => buttonOf(chat, "Undo"));
+    const commands = sent(server, "moderate").length;
+    buttonOf(chat, "Undo").click();
+    await until(() => sent(server, "moderate").length > commands);
+
+    const minutesUntil = (time) => time && Math.round((time - Date.now()) / 60_000);
+    const sanctions = await Array.fromAsync(asMax.sanctions());
+    assert.deepEqual(
+      sanctions.map(({ action, reason, until }) => [action, reason, minutesUntil(until)]),
+      want,
+    );
+  });
+}
+
+test("a ban does not depend on reading the earlier one, but then offers only to lift it", async (t) => {
+  const server = serve(t);
+  const { chat } = await moderate(server);
+  server.refuse("sanctions", "unsupported");
+
+  for (let i = 0; i < 2; i++) buttonOf(chat, "Ban").click();
+  await until(() => textOf(chat, "notice").includes("is banned"));
+
+  assert.match(textOf(chat, "notice"), /Lift$/);
+});

@@ -19,14 +19,14 @@ export class Notice {
   ) {}
 
   /** With `undo`, the notice has a button that calls it. */
-  inform(sentence: string, undo?: () => Promise<unknown>): void {
+  inform(sentence: string, undo?: () => Promise<unknown>, label = this.strings.undo): void {
     this.show(sentence, false);
     if (undo) {
       const undoAndClear = () => {
         this.clear();
         void this.attempt(undo);
       };
-      this.element.append(" ", button(this.strings.undo, undoAndClear, "link"));
+      this.element.append(" ", button(label, undoAndClear, "link"));
       this.hold.moved(this.element);
     }
     this.timer = setTimeout(() => this.clear(), lifetime);

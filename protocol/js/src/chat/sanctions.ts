@@ -1,10 +1,10 @@
 // Timeouts and bans, for moderators: giving one, and lifting those in force.
-import type { MessageCopy, UserSanction } from "../index.js";
+import type { MessageCopy, Room, UserSanction } from "../index.js";
 import { messageCard, personCard } from "./cards.js";
 import { create, setChildren } from "./dom.js";
 import { type Desk, field, reasonInput } from "./panel.js";
 import { fold, nameOf } from "./people.js";
-import { fill, formatDuration, formatTime, hour, isolate, minute } from "./strings.js";
+import { fill, formatDuration, formatTime, hour, isolate, minute, second } from "./strings.js";
 import { type Terms, timeOut } from "./time-out.js";
 
 type Action = UserSanction["action"];
@@ -16,6 +16,10 @@ const defaultDuration = 10 * minute;
 /** How many sanctions are listed at a time. A room can have thousands. */
 const pageSize = 50;
 
+/** A sanction waits for the search for an earlier one, so that is limited: in entries, and in milliseconds for each request. */
+const maxSearched = 1000;
+const searchTimeout = 3 * second;
+
 /** Sanctions a message's author, and offers to undo that. A ban ignores `terms.for`. */
 async function sanction(desk: Desk, action: Action, message: MessageCopy, terms: Omit<Terms, "user">): Promise<void> {
   const { room, strings, notice } = desk;
@@ -24,14 +28,45 @@ async function sanction(desk: Desk, action: Action, message: MessageCopy, terms:
   const name = message.name || nameOf(room, user);
   const isBan = action === "ban";
 
+  // The new sanction replaces an earlier one, which may be a colleague's. Undoing it must not lift both.
+  const moderator = room.state.user;
+  const earlier = await findSanction(room, user, action);
+  if (room.state.user !== moderator || !room.state.can.moderate) return;
+
   // Without a known name, the id must not replace the name that an earlier sanction has.
   const person = name === user ? { user } : { user, name };
-  const { kept } = await (isBan ? room.moderate({ action, ...person, ...others }) : timeOut(room, { ...person, ...terms }));
+  const { kept, until } = await (isBan
+    ? room.moderate({ action, ...person, ...others })
+    : timeOut(room, { ...person, ...terms }));
 
   const outcome = isBan ? strings.userBanned : strings.userTimedOut;
   const values = { name: isolate(name), duration: formatDuration(strings, length) };
-  if (kept) notice.inform(fill(strings.keptLonger, values));
-  else notice.inform(fill(outcome, values), () => lift(desk, action, user));
+  if (kept) return notice.inform(fill(strings.keptLonger, values));
+  if (earlier === "unknown") return notice.inform(fill(outcome, values), () => lift(desk, action, user), strings.lift);
+
+  // The end of a timeout tells how far the server's clock is ahead of this device's.
+  const clockOffset = until ? until - length - Date.now() : 0;
+  const undo = () => (earlier ? restore(desk, earlier, Date.now() + clockOffset) : lift(desk, action, user));
+  notice.inform(fill(outcome, values), undo);
+}
+
+async function findSanction(room: Room, user: string, action: Action): Promise<UserSanction | undefined | "unknown"> {
+  let searched = 0;
+  try {
+    for await (const sanction of room.sanctions({ timeout: searchTimeout })) {
+      if (sanction.user === user && sanction.action === action) return sanction;
+      if (++searched === maxSearched) return "unknown";
+    }
+    return undefined;
+  } catch {
+    return "unknown";
+  }
+}
+
+/** Gives a sanction again, for the time that it has left. */
+function restore(desk: Desk, { user, action, reason, until }: UserSanction, now: number): Promise<unknown> {
+  if (until && until <= now) return lift(desk, action, user);
+  return desk.room.moderate({ action, user, reason, for: until && until - now });
 }
 
 function lift({ room }: Desk, action: Action, user: string): Promise<unknown> {
