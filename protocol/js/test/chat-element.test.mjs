@@ -406,3 +406,58 @@ test("a ban does not depend on reading the earlier one, but then offers only to 
 
   assert.match(textOf(chat, "notice"), /Lift$/);
 });
+
+test("after a sign-out without a network, the draft and the notice are hidden", async (t) => {
+  serve(t);
+  let isOffline = false;
+  const chat = await mount({ token: () => (isOffline ? Promise.reject(new Error("offline")) : "ada") });
+  type(chat, "/secret");
+  pressEnter(chat);
+  assert.match(textOf(chat, "notice"), /Not sent/);
+
+  isOffline = true;
+  chat.reconnect();
+  await until(() => textOf(chat, "status").includes("Cannot check"));
+  assert.equal(inputOf(chat).value, "");
+  assert.equal(textOf(chat, "notice"), "");
+
+  isOffline = false;
+  chat.reconnect();
+  await until(() => inputOf(chat).value === "/secret");
+});
+
+for (const [next, want] of [
+  ["ada", "hello"],
+  ["bob", ""],
+]) {
+  test(`a message of ada between two calls of reconnect() leaves "${want}" in the input of ${next}`, async (t) => {
+    const server = serve(t);
+    let user = "ada";
+    const chat = await mount({ token: () => user });
+
+    chat.reconnect();
+    type(chat, "hello");
+    pressEnter(chat);
+    user = next;
+    chat.reconnect();
+    await until(() => sent(server, "join").length > 1 && !textOf(chat, "status").includes("onnecting"));
+
+    assert.equal(inputOf(chat).value, want);
+    assert.equal(textOf(chat, "notice").includes("not sent"), want !== "");
+  });
+}
+
+test("the next user does not inherit the mark for an unread mention", async (t) => {
+  const server = serve(t);
+  let user = "ada";
+  const chat = await mount({ token: () => user });
+  const isMarked = () => !!chat.shadowRoot.querySelector(".unread");
+  server.room("lobby").publish("hi @ada", "eve");
+  await until(isMarked);
+
+  user = "bob";
+  chat.reconnect();
+  await until(() => sent(server, "join").length > 1);
+
+  assert.equal(isMarked(), false);
+});

@@ -242,16 +242,23 @@ export class Composer {
     room.publish({ text: withoutEscape(text), replyTo, replyEpoch }, { key }).catch((error: BarrageError) => {
       if (error.code === "held") return notice.inform(strings.held);
 
+      // This code does not prove that the user has changed: a site may call `reconnect()` twice for the same one.
+      const hasAuthorLeft = error.code === "user_changed" && (!author || author !== draft.author);
+
       // In front of a command, the text would turn the command into a message. So it stays in the list.
-      if (error.code !== "user_changed" && commandIn(draft.value.text) !== undefined) return;
+      if (!hasAuthorLeft && commandIn(draft.value.text) !== undefined) return;
 
       // The text moves from the list back into the input. In a busy room, its line would be gone within seconds.
       const line = room.messages.find((entry) => entry.key === error.key && entry.status === "failed");
       if (line) room.discard(line);
-      if (error.code === "user_changed") return;
+
+      // A draft without an author would go to the next user.
+      if (hasAuthorLeft && !author) return;
 
       const reply = error.code === "epoch_changed" ? {} : { replyTo, replyEpoch };
       this.takeBack({ text, ...reply, author, key: error.outcome === "unknown" ? error.key : undefined });
+      if (hasAuthorLeft) return;
+
       notice.complain(refusalSentence(strings, error));
       this.countDown(error.retryAfter ?? 0);
     });

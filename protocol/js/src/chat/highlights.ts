@@ -25,6 +25,7 @@ export class Highlights {
     this.button = iconButton("mentions", desk.strings.highlights, () => this.open());
     onRemoval(desk.room, (isRemoved) => {
       this.kept = this.kept.filter(({ entry }) => !isRemoved(entry));
+      if (!this.kept.some(({ importance }) => importance === "mention")) this.button.classList.remove("unread");
     });
   }
 

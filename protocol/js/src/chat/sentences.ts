@@ -67,7 +67,9 @@ function isNameless({ user, name }: ConnectionState): boolean {
 export function signedInUser(connection: ConnectionState, room: RoomState, previous: string): string {
   const { user = "", phase, error } = connection;
   if (error?.code === "token_refused" || error?.code === "closed") return "";
-  if (user === previous) return user;
+
+  // When the user may have signed out without a connection, the client still names them, but the room forgets their role.
+  if (user === previous && (phase === "online" || room.role)) return user;
 
   // Until the client is online, `user` is that of an earlier connection.
   const isMember = !isNameless(connection) || (room.phase === "joined" && room.can.members);

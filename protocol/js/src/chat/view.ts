@@ -95,6 +95,11 @@ export function chatView(context: Context, draft: Draft): View {
   });
   room.on("purge", ({ cleared }) => cleared && hasSeenMessages && notice.inform(strings.cleared));
   room.on("denied", ({ reason }) => notice.complain(withReason(strings, strings.denied, reason)));
+  room.on("reset", ({ reason }) => {
+    if (reason !== "user") return;
+    notice.clear();
+    panel.close();
+  });
   const unwatch = watchState(context, update);
 
   const stage = create("div", { class: "stage" }, ...header.banners, list.element, panel.element);
