@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,6 +55,60 @@ func TestApprovalLiftsOnlyTheHold(t *testing.T) {
 		}
 	}
 	refused(t, enter(t, e, "tcp", "eve").call(publish("lobby", "k", "block https://a.example")), protocol.Blocked)
+}
+
+// The rules that have held a message may not apply to its retry: a hook can fail, and each edge counts spam by itself.
+func TestRetryOfHeldMessageFollowsItsItem(t *testing.T) {
+	sign, trust := signer(t)
+	var verdict atomic.Value
+	core, e := checked(t, "open", func(context.Context, *rpc.CheckRequest) (*rpc.CheckResponse, error) {
+		return &rpc.CheckResponse{Verdict: verdict.Load().(string)}, nil
+	}, trust, func(c *Config) { c.Listen.API = "127.0.0.1:0" })
+	shop := &backend{t, e, sign("shop", time.Hour, token.Grant{Pattern: "*", Verbs: []string{token.Speak}})}
+	eve := &backend{t, e, sign("eve", time.Hour, token.Grant{Pattern: "*", Verbs: []string{token.Publish}})}
+
+	const (
+		path    = "/v1/rooms/lobby/messages"
+		waiting = `{"key":"a","text":"hello"}`
+		paid    = `{"key":"b","text":"thanks","as":"sue"}`
+		denied  = `{"key":"c","text":"insult","as":"sue"}`
+	)
+	itemOf := func(body string) uint64 {
+		t.Helper()
+		a := shop.post(path, body)
+		held, ok := a.body["item"].(map[string]any)
+		if !ok {
+			t.Fatalf("%s: got %v, want an item", body, a)
+		}
+		return uint64(held["id"].(float64))
+	}
+
+	verdict.Store("hold")
+	eve.post(path, waiting)
+	paidItem := itemOf(paid)
+	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Deny, Rank: uint32(rpc.Rank_MODERATOR), Item: itemOf(denied)})
+
+	for _, action := range []string{"pass", "block"} {
+		verdict.Store(action)
+		if a := eve.post(path, waiting); a.status != 202 || a.body["item"] != nil {
+			t.Errorf("%s: a user's retry got %v, want 202 without the item", action, a)
+		}
+		if got := itemOf(paid); got != paidItem {
+			t.Errorf("%s: a back end's retry got item %d, want %d", action, got, paidItem)
+		}
+		if a := shop.post(path, denied); a.status != 422 {
+			t.Errorf("%s: the retry of a denied message got %v, want 422", action, a)
+		}
+	}
+
+	verdict.Store("pass")
+	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, Rank: uint32(rpc.Rank_MODERATOR), User: "sue"})
+	if got := itemOf(paid); got != paidItem {
+		t.Errorf("a muted author's retry got item %d, want %d", got, paidItem)
+	}
+	if got := core.Texts("lobby"); len(got) != 0 {
+		t.Errorf("the room has %q, although nothing was approved", got)
+	}
 }
 
 func TestOnlyServicesLearnTheVerdict(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/room/policy"
 	"github.com/barrage-im/barrage/core/room/receipt"
+	"github.com/barrage-im/barrage/core/room/review"
 	"github.com/barrage-im/barrage/core/room/sanction"
 	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/core/room/slowmode"
@@ -45,6 +46,7 @@ type publisher struct {
 	cooldowns *slowmode.Table
 	settings  *settings.Store
 	receipts  *receipt.Table
+	reviews   *review.Queues
 
 	view     rpc.PublishView // the last command
 	lastRoom *room           // its room, or nil; saves a lookup
@@ -107,7 +109,7 @@ func checkReplyTo(r *room, epoch, seq uint64, res *rpc.Result) protocol.Code {
 }
 
 // publish appends a message if the room's rules allow it, and creates the room if needed. It checks for a retry first: a
-// message that is already stored gets its original result, even if it would be refused now.
+// message that is already in the room or in its review queue gets that result, whatever the rules say now.
 func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result) protocol.Code {
 	// A comment in a track has a position in the video. Only an imported comment also has an ID.
 	place, hasPosition := protocol.PlaceOf(p.Body)
@@ -150,6 +152,14 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 				res.Shadow = mark.Shadow
 			}
 			return resultOfRetry(known, sentHash, res)
+		}
+	}
+
+	// The leader's own publishes are approvals and notes, not retries.
+	mayBeHeld := pb.tx.Level >= addition.LevelHeldRetries && !l.IsLeader() && (r == nil || r.reviewed)
+	if mayBeHeld {
+		if item := pb.reviews.FindRetry(p, sentHash); item != nil {
+			return pb.resultOfItem(item, p, sentHash, res)
 		}
 	}
 
@@ -206,6 +216,29 @@ func resultOfRetry(known msglog.Known, sentHash uint64, res *rpc.Result) protoco
 	}
 	res.Duplicate = true
 	res.Masked = known.Masked
+	return protocol.OK
+}
+
+// resultOfItem answers the retry of a message that was held. Only a moderator may let it into the room.
+func (pb *publisher) resultOfItem(item *wire.ReviewItem, p *rpc.PublishView, sentHash uint64, res *rpc.Result) protocol.Code {
+	switch item.State {
+	case protocol.StateWaiting:
+		res.Item = item
+		return protocol.Held
+	case protocol.StateDenied:
+		return protocol.Blocked
+	}
+
+	// It was approved, and the room has forgotten its key since.
+	m := item.Message
+	if epoch, err := protocol.ParseEpoch(m.Epoch); err == nil { // below addition.LevelEpochs, items had none
+		res.Epoch = epoch
+	}
+	res.Seq = m.Seq
+	res.TimeMs = m.TimeMs
+	res.Duplicate = true
+	res.Shadow = m.Shadow && p.Service
+	res.Masked = protocol.BodyHash(pb.bodyOf(m)) != sentHash
 	return protocol.OK
 }
 

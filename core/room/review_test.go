@@ -88,6 +88,35 @@ func TestReviewDecisionIsFinal(t *testing.T) {
 	}
 }
 
+func TestRetryOfHeldMessageIsPublishedOnlyByItsApproval(t *testing.T) {
+	s := newSite(t)
+	sent := &rpc.PublishContent{User: "eve", Key: []byte("k"), Text: []byte("thanks")}
+	retry := func(want protocol.Code) *rpc.Result {
+		t.Helper()
+		s.generation++
+		lane := laneAt{edge: 1, generation: s.generation, first: 1}
+		return s.result(want, s.must(s.now, fromEdge(lane, lease("e", 1000), rpc.EncodePublish("live", 0, sent))))
+	}
+
+	held := heldMessage("eve", "k", "thanks")
+	held.Origin = protocol.BodyHash(protocol.AppendBody(nil, "eve", "", "", "thanks", nil))
+	item := s.do(protocol.OK, "eve", rpc.Rank_MEMBER, &rpc.Moderate{Action: rpc.ActionHold, Held: held}).Item
+	retry(protocol.Held)
+
+	s.decide(protocol.OK, "mia", protocol.Approve, item)
+	s.wait(hourMS) // its key is forgotten
+	s.restart()
+	res := retry(protocol.OK)
+	if !res.Duplicate || res.Seq != 1 || res.Masked {
+		t.Errorf("the late retry got %v, want a duplicate of message 1 that is not masked", res)
+	}
+
+	sent.Text = []byte("another text")
+	if res := retry(protocol.OK); res.Seq != 2 {
+		t.Errorf("another message under the forgotten key got %v, want seq 2", res)
+	}
+}
+
 func TestReviewFloodEvictsNothing(t *testing.T) {
 	s := newSite(t)
 	s.SetReviewLimits(15, 2)

@@ -103,6 +103,7 @@ func (s *Shard) reset(shard uint32, store machine.Reader) {
 		cooldowns: s.cooldowns,
 		settings:  s.settings,
 		receipts:  s.receipts,
+		reviews:   s.reviews,
 	}
 	s.membership = &membership{tx: tx, rooms: s.rooms, outbox: s.outbox, reactions: s.reactions}
 	s.moderator = newModerator(moderation{tx: tx, nameState: byName, rooms: s.rooms, audit: s.audit}, s.publisher, s.outbox)

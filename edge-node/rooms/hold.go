@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/addition"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -77,8 +78,8 @@ func (j *heldPublish) command(text []byte, shadow bool) *rpc.Moderate {
 		Rule: v.Set, Match: validText(v.Match), Categories: v.Categories, Reason: validText(v.reason),
 	}}
 
-	// If the name or the text is masked, core needs the hash of the original to recognise a retry.
-	if v.name != "" || !bytes.Equal(text, m.Text) {
+	// Core recognises a retry by the hash of the original. At lower levels it needs that only for a masked name or text.
+	if j.sender.svc.reached(addition.LevelHeldRetries) || v.name != "" || !bytes.Equal(text, m.Text) {
 		held.Origin = bodyHash(m)
 	}
 
@@ -116,7 +117,7 @@ func (j *heldPublish) queued(r *rpc.Result) {
 			Seq: m.GetSeq(), TimeMs: m.GetTimeMs(), Epoch: r.GetEpoch(), Duplicate: true, Shadow: m.GetShadow(), Masked: m.GetText() != string(j.message.Text),
 		}
 	case item.GetState() == protocol.StateDenied:
-		j.err = protocol.Errorf(protocol.Blocked, "a moderator has denied the message")
+		j.err = publishError(protocol.Blocked, r)
 	default: // it waits for a moderator; the feed is told even if the sender has gone meanwhile
 		j.item = item
 		j.err = j.tellFeed()
@@ -141,10 +142,7 @@ func (j *heldPublish) tellFeed() *protocol.Error {
 // OnResult implements upstream.Owner: the moderation feed has stored the message, or refused it.
 func (j *heldPublish) OnResult(_ *upstream.Publish, r *rpc.Result) {
 	code := protocol.Code(r.GetCode())
-	err := j.verdict.held()
-	if j.backEnd { // an author must not learn which word has matched
-		err.Item = j.item
-	}
+	err := j.sender.withItem(j.verdict.held(), j.item)
 
 	switch {
 	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
@@ -159,6 +157,15 @@ func (j *heldPublish) OnResult(_ *upstream.Publish, r *rpc.Result) {
 	}
 
 	j.resume(func() { j.err = err })
+}
+
+// withItem adds a held message's item to its refusal. Only a back end gets it, because an author must not learn which word
+// has matched. item may be nil.
+func (s *Sender) withItem(err *protocol.Error, item *wire.ReviewItem) *protocol.Error {
+	if item != nil && s.publisher.Claims().Service {
+		err.Item = item
+	}
+	return err
 }
 
 // validText returns a text that can be encoded. Parts of texts, and those of the hook, may not be valid UTF-8.

@@ -267,7 +267,7 @@ func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
 	case r.GetSanction() != nil:
 		s.refuseLocked(p, s.svc.sanctionRefusal(p.Room, r.GetSanction()))
 	case code != protocol.OK:
-		s.refuseLocked(p, publishError(code, r))
+		s.refuseLocked(p, s.withItem(publishError(code, r), r.GetItem()))
 	default:
 		s.acknowledgeLocked(p, r)
 	}

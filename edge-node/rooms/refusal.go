@@ -23,6 +23,8 @@ var (
 		protocol.RateLimited:     upstream.RoomAtRateLimit,
 		protocol.SettingsChanged: "the room's settings have just changed; send the message again",
 		protocol.QueueFull:       "the message needs a moderator's approval, and too many are waiting for one; send it later",
+		protocol.Held:            "the message is waiting for approval by a moderator",
+		protocol.Blocked:         "a moderator has denied the message",
 		protocol.RoomFull:        "this room is full, and takes no more messages",
 		protocol.SlowMode:        "this room is in slow mode",
 		protocol.OutOfOrder:      "an earlier message was refused temporarily; send that one first",

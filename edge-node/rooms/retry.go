@@ -56,7 +56,12 @@ func (j keyLookUp) OnResult(p *upstream.Publish, r *rpc.Result) {
 		case protocol.OK:
 			j.stored = r
 			j.next = stepNone
-		case protocol.KeyConflict, protocol.SettingsChanged:
+		case protocol.Held:
+			// A message that is held again goes on to the moderation feed, which its first copy may not have reached.
+			if heldAgain := j.err == nil && j.verdict.Action == filter.Hold; !heldAgain {
+				j.err = j.sender.withItem(publishError(code, r), r.GetItem())
+			}
+		case protocol.Blocked, protocol.KeyConflict, protocol.SettingsChanged:
 			j.err = publishError(code, r)
 		default:
 			j.err = cannotLookUp()

@@ -117,7 +117,7 @@ func (v *verdict) blocked() *protocol.Error {
 }
 
 func (v *verdict) held() *protocol.Error {
-	return v.refusal(protocol.Held, "the message is waiting for approval by a moderator")
+	return v.refusal(protocol.Held, publishRefusals[protocol.Held])
 }
 
 func (v *verdict) refusal(code protocol.Code, message string) *protocol.Error {

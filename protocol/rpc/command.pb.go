@@ -1297,7 +1297,7 @@ type Held struct {
 	Item          *wire.ReviewItem       `protobuf:"bytes,1,opt,name=item,proto3" json:"item,omitempty"`                    // message, rule, match, categories and reason
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                      // of its publish
 	LookUp        bool                   `protobuf:"varint,3,opt,name=look_up,json=lookUp,proto3" json:"look_up,omitempty"` // do not add it: only say whether the queue has it
-	Origin        uint64                 `protobuf:"varint,4,opt,name=origin,proto3" json:"origin,omitempty"`               // as in Publish. From level 4 on
+	Origin        uint64                 `protobuf:"varint,4,opt,name=origin,proto3" json:"origin,omitempty"`               // as in Publish. From level 4 on; from level 6 on also if the body is unchanged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -74,10 +74,17 @@ func (q *Queues) HasRoom(match func(string) bool) bool { return q.tx.HasKey(keys
 // FindHeld returns the item of the message that a command holds, or nil.
 func (q *Queues) FindHeld(m *rpc.Moderate) *wire.ReviewItem {
 	stored := q.findItem(m.Room, identityOf(m.Held))
-	if stored == nil && m.Held.Origin != 0 { // below level 4, the message was stored without an Origin
+	if stored == nil && m.Held.Origin != 0 { // below level 6, the message may have been stored without an Origin
 		stored = q.findItem(m.Room, identityOf(&rpc.Held{Key: m.Held.Key, Item: m.Held.Item}))
 	}
 	return stored.GetItem()
+}
+
+// FindRetry returns the item of the held message that a publish repeats, or nil. sentHash is the hash of the body that
+// the client has sent. It finds only items with an Origin, which all get from addition.LevelHeldRetries on.
+func (q *Queues) FindRetry(p *rpc.PublishView, sentHash uint64) *wire.ReviewItem {
+	held := &rpc.Held{Key: string(p.Key), Origin: sentHash, Item: &wire.ReviewItem{Message: &wire.Message{Sender: string(p.User)}}}
+	return q.findItem(string(p.Room), identityOf(held)).GetItem()
 }
 
 // AddHeld adds the message that a command holds. For a reply, created is as for Report; otherwise it is 0.
@@ -179,8 +186,8 @@ func heldItem(h *rpc.Held) *rpc.StoredReview {
 // identityOf returns a hash by which a held message is recognised when it is sent again.
 func identityOf(h *rpc.Held) []byte {
 	m := h.Item.Message
-	// If the edge has masked the text, Origin is a hash of what the client sent. It replaces the text here, because a
-	// retry may be masked differently.
+	// Origin is a hash of what the client sent. It replaces the text here, because a retry may be masked differently, and
+	// a look-up has no text.
 	if h.Origin != 0 {
 		m = &wire.Message{Sender: m.Sender, Data: keyspace.Uvarints(h.Origin)}
 	}

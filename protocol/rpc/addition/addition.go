@@ -9,6 +9,7 @@ const (
 	LevelQueueExits    = 6 // an event says so whenever a waiting item leaves its review queue
 	LevelMemberKinds   = 6 // a policy can name the kinds that members may publish
 	LevelReceipts      = 6 // the shards remember the keys of paid messages for a day
+	LevelHeldRetries   = 6 // a publish that repeats a held message gets the outcome of its review item
 	LevelSanctionNames = 6 // a sanction keeps its user's display name
 
 	LevelTokenAlgorithms = 6 // a rotation may give "barrage serve" a token key for another algorithm than EdDSA
