@@ -117,21 +117,6 @@ func purge(ctx context.Context, c operator.Call, o *reasonOptions) error {
 	return c.Printf(result, "%s", purged(result))
 }
 
-func clearRoom(ctx context.Context, c operator.Call, o *reasonOptions) error {
-	m := &rpc.Moderate{Room: c.Args[0], Action: protocol.Clear, Reason: o.Reason}
-	res, err := moderate(ctx, c, m)
-	if err != nil {
-		return err
-	}
-	result := outcome{Room: m.Room, Action: m.Action, Seq: res.GetSeq()}
-
-	// Below level 6, a clearing deletes.
-	if deletion := res.GetDeletion(); deletion != nil {
-		return c.Printf(result, "removed %s from %s", human.Count(deletion.GetMessages(), "message", "messages"), operator.Printable(m.Room))
-	}
-	return c.Printf(result, "the chat of %s is empty for its viewers; barrage room history still has its messages", operator.Printable(m.Room))
-}
-
 // purged describes the result of a purge. A user can be muted or banned in a room that does not exist;
 // then nothing is purged, and the seq is 0.
 func purged(result outcome) string {

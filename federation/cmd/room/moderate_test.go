@@ -310,3 +310,29 @@ func TestEraseRejectsEmptyPattern(t *testing.T) {
 		t.Errorf("got %v, want an error about the empty pattern", err)
 	}
 }
+
+// leveled is a warden whose cluster is at a certain level.
+type leveled struct {
+	*warden
+	level uint32
+}
+
+func (l leveled) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
+	return &rpc.ClusterStatusResponse{State: &rpc.ControlState{Level: l.level}}, nil
+}
+
+func TestClearWarnsWhileItDeletes(t *testing.T) {
+	for level, wantWarning := range map[uint32]bool{4: false, 5: true, 6: false} {
+		core := leveled{&warden{}, level}
+		var out, diagnostics bytes.Buffer
+
+		err := room.Command().Run(t.Context(), append([]string{"clear", "lobby"}, operatortest.Serve(t, core)...), &out, &diagnostics)
+
+		if err != nil {
+			t.Errorf("level %d: got %v, but a script needs no --yes", level, err)
+		}
+		if got := strings.Contains(diagnostics.String(), "deletes the history"); got != wantWarning {
+			t.Errorf("level %d: got %q, want a warning: %t", level, &diagnostics, wantWarning)
+		}
+	}
+}

@@ -152,9 +152,9 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "clear", Args: "ROOM", Summary: "Empty a room's chat for its viewers", Group: moderation,
-				About:    "Operators, back ends and exports still get the messages; barrage room delete removes them.\nThe pin goes too, unless it is locked. A track cannot be cleared.\nUntil an upgrade is complete (see barrage core level), a clearing may still delete the messages.",
+				About:    "Operators, back ends and exports still get the messages; barrage room delete removes them.\nThe pin goes too, unless it is locked. A track cannot be cleared.\nUntil an upgrade is complete (see barrage core level), a clearing still deletes the messages.\nThe command then warns, and asks at a terminal.",
 				Examples: "barrage room clear lobby --reason raid",
-				Action:   operator.Do(withReason, clearRoom),
+				Action:   cli.Do(func() clearOptions { return clearOptions{reasonOptions: withReason} }, clearRoom),
 			},
 			{
 				Name: "disconnect", Args: "USER", Summary: "End a user's connections, and revoke their tokens or console access", Group: moderation,
