@@ -3,11 +3,13 @@ package core_test
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
@@ -58,6 +60,11 @@ func TestStatusNamesCertificateThatExpires(t *testing.T) {
 	shows("")
 	shows("its certificate expires at " + replace(5*time.Minute))
 	shows("its certificate expired at " + replace(2*time.Second))
+	st, err := c.operator(c.nodes[0]).ClusterStatus(t.Context(), &rpc.StatusRequest{})
+	if err != nil || !slices.ContainsFunc(st.GetNodes(), (*rpc.NodeStatus).GetCertificateExpired) {
+		t.Errorf("no node reports an expired certificate: %v, %v", st, err)
+	}
+
 	replace(time.Hour)
 	shows("")
 }

@@ -66,6 +66,7 @@ func (s *Server) status() *rpc.NodeStatus {
 	out.WorkingEdges = s.activity.attachments.Among(out.GetKnownProblems().GetReportingEdges())
 	out.LapsedRegions = s.activity.lapses.Regions()
 	out.SilentPeers = s.links.SilentPeers()
+	out.CertificateExpired = time.Now().After(s.cfg.Credentials.Expires())
 	out.UptimeMs = uint64(time.Since(s.started).Milliseconds())
 
 	for _, n := range s.shards.State().GetNodes() {

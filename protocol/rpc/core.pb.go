@@ -6396,14 +6396,15 @@ type NodeStatus struct {
 	DiskSpareBytes *uint64        `protobuf:"varint,55,opt,name=disk_spare_bytes,json=diskSpareBytes,proto3,oneof" json:"disk_spare_bytes,omitempty"` // what can be written before the disk is nearly full
 	KnownProblems  *KnownProblems `protobuf:"bytes,59,opt,name=known_problems,json=knownProblems,proto3" json:"known_problems,omitempty"`             // unset: 0.3.0 or older
 	// 0.5.0 and older set none of the following.
-	WorkingEdges  []*Edge       `protobuf:"bytes,60,rep,name=working_edges,json=workingEdges,proto3" json:"working_edges,omitempty"` // attached to this node, and reporting, with or without a lease; without filters
-	SilentPeers   []*SilentPeer `protobuf:"bytes,61,rep,name=silent_peers,json=silentPeers,proto3" json:"silent_peers,omitempty"`
-	UptimeMs      uint64        `protobuf:"varint,62,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
-	LapsedRegions []string      `protobuf:"bytes,63,rep,name=lapsed_regions,json=lapsedRegions,proto3" json:"lapsed_regions,omitempty"` // whose last edge has lately lost its lease, instead of leaving
-	OldFederation []string      `protobuf:"bytes,64,rep,name=old_federation,json=oldFederation,proto3" json:"old_federation,omitempty"` // names of the federation processes that call this node, and understand a lower level
-	RestoredOver  []string      `protobuf:"bytes,65,rep,name=restored_over,json=restoredOver,proto3" json:"restored_over,omitempty"`    // addresses of the cluster that this one was restored from, if that ran when this node started
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WorkingEdges       []*Edge       `protobuf:"bytes,60,rep,name=working_edges,json=workingEdges,proto3" json:"working_edges,omitempty"` // attached to this node, and reporting, with or without a lease; without filters
+	SilentPeers        []*SilentPeer `protobuf:"bytes,61,rep,name=silent_peers,json=silentPeers,proto3" json:"silent_peers,omitempty"`
+	UptimeMs           uint64        `protobuf:"varint,62,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
+	LapsedRegions      []string      `protobuf:"bytes,63,rep,name=lapsed_regions,json=lapsedRegions,proto3" json:"lapsed_regions,omitempty"`                 // whose last edge has lately lost its lease, instead of leaving
+	OldFederation      []string      `protobuf:"bytes,64,rep,name=old_federation,json=oldFederation,proto3" json:"old_federation,omitempty"`                 // names of the federation processes that call this node, and understand a lower level
+	RestoredOver       []string      `protobuf:"bytes,65,rep,name=restored_over,json=restoredOver,proto3" json:"restored_over,omitempty"`                    // addresses of the cluster that this one was restored from, if that ran when this node started
+	CertificateExpired bool          `protobuf:"varint,66,opt,name=certificate_expired,json=certificateExpired,proto3" json:"certificate_expired,omitempty"` // its open connections work, but it can neither make nor accept new ones
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
@@ -6602,6 +6603,13 @@ func (x *NodeStatus) GetRestoredOver() []string {
 		return x.RestoredOver
 	}
 	return nil
+}
+
+func (x *NodeStatus) GetCertificateExpired() bool {
+	if x != nil {
+		return x.CertificateExpired
+	}
+	return false
 }
 
 // A SilentPeer is a core node that has not responded to this one's last calls.
@@ -8075,7 +8083,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\babstains\x187 \x01(\bR\babstains\x12\x1d\n" +
 	"\n" +
 	"applied_ms\x188 \x01(\x03R\tappliedMs\x12#\n" +
-	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xb6\a\n" +
+	"\rnot_following\x189 \x03(\tR\fnotFollowing\"\xe7\a\n" +
 	"\n" +
 	"NodeStatus\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x18\n" +
@@ -8106,7 +8114,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\tuptime_ms\x18> \x01(\x04R\buptimeMs\x12%\n" +
 	"\x0elapsed_regions\x18? \x03(\tR\rlapsedRegions\x12%\n" +
 	"\x0eold_federation\x18@ \x03(\tR\roldFederation\x12#\n" +
-	"\rrestored_over\x18A \x03(\tR\frestoredOverB\x11\n" +
+	"\rrestored_over\x18A \x03(\tR\frestoredOver\x12/\n" +
+	"\x13certificate_expired\x18B \x01(\bR\x12certificateExpiredB\x11\n" +
 	"\x0f_clock_ahead_msB\x13\n" +
 	"\x11_disk_spare_bytes\"C\n" +
 	"\n" +

@@ -66,7 +66,10 @@ func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) s
 
 	voters := len(weakest.GetVoters())
 	votersLeft := fmt.Sprintf("only %d of %d voting core nodes can vote", voters-down, voters)
+	expired := slices.DeleteFunc(slices.Clone(weakest.GetVoters()), func(id string) bool { return !survey.Node(st.GetNodes(), id).GetCertificateExpired() })
 	switch {
+	case spare <= 0 && len(expired) > 0 && survey.HasQuorum(weakest, st.GetNodes()): // writes go on over the open connections
+		return "no further loss, because voters have expired certificates: " + strings.Join(expired, ", ")
 	case spare < 0:
 		return "nothing: " + votersLeft + ", so writes have stopped"
 	case spare == 0 && down > 0:

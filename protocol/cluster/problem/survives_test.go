@@ -61,3 +61,28 @@ func TestVoterThatDoesNotFollowIsAProblem(t *testing.T) {
 		t.Error("a drill may start")
 	}
 }
+
+// Followers have no connection to each other until an election needs one.
+func TestVoterWithExpiredCertificateIsNotCounted(t *testing.T) {
+	for _, c := range []struct {
+		states  string
+		expired int
+		want    string
+	}{
+		{"leader follower follower follower follower", 1, "the loss of any one core node, but not of a region; only 4 of 5"},
+		{"leader follower follower", 1, "no further loss, because voters have expired certificates: n2"},
+		{"leader follower follower", 3, "no further loss, because voters have expired certificates: n0, n1, n2"},
+	} {
+		st := withStates(c.states)
+		for _, node := range st.Nodes[len(st.Nodes)-c.expired:] {
+			node.CertificateExpired = true
+		}
+
+		if got := Survives(st); !strings.HasPrefix(got, c.want) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+		if err := survey.FitForDrill(st); err == nil || !strings.Contains(err.Error(), "has expired") {
+			t.Errorf("the check before a drill returns %v, want an expired certificate", err)
+		}
+	}
+}

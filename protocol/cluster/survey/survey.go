@@ -75,6 +75,9 @@ func FitForDrill(st *rpc.ClusterStatusResponse) error {
 	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		working := WorkingVoters(shard, st.GetNodes())
 		for _, id := range shard.GetVoters() {
+			if Node(st.GetNodes(), id).GetCertificateExpired() {
+				return fmt.Errorf("the certificate of %s has expired: renew it before you start a drill", id)
+			}
 			if !slices.Contains(working, id) {
 				return fmt.Errorf("%s does not follow the leader of shard %s: fix that before you start a drill", id, ShardName(shard.GetShard()))
 			}

@@ -12,7 +12,8 @@ import (
 // A response alone proves little: a node that the leader cannot reach still responds, but it commits nothing. So if the leader
 // has responded, only the voters that follow it count. Otherwise all count that could vote in an election.
 func WorkingVoters(shard *rpc.ShardStatus, nodes []*rpc.NodeStatus) []string {
-	voters := ableVoters(shard, nodes)
+	// An election may need new connections, which a node with an expired certificate cannot have.
+	voters := slices.DeleteFunc(ableVoters(shard, nodes), func(id string) bool { return Node(nodes, id).GetCertificateExpired() })
 	if shard.GetState() != "leader" {
 		return voters
 	}
