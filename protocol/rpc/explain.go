@@ -24,7 +24,12 @@ func Explain(err error, server string) error {
 	case codes.Unavailable:
 		if why, ok := strings.CutPrefix(detail, "authentication handshake failed: "); ok {
 			why, _, _ = strings.Cut(why, " (possibly because of") // drop Go's guess at the reason
-			return fmt.Errorf("the TLS handshake with core node %s failed: %s. Check that the certificate in --tls is from the same CA, and that --server is the port of a core node", server, why)
+
+			remedy := "Check that the certificate in --tls is from the same CA, and that --server is the port of a core node"
+			if strings.Contains(why, "x509: certificate has expired") { // gRPC keeps only the error's text
+				remedy = "Renew that node's certificate as in the runbook certificate-expires, or correct this machine's clock"
+			}
+			return fmt.Errorf("the TLS handshake with core node %s failed: %s. %s", server, why, remedy)
 		}
 		if strings.HasPrefix(detail, "core node ") { // it has responded
 			return errors.New(detail)

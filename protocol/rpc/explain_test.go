@@ -25,6 +25,10 @@ func TestExplainSaysWhatToDo(t *testing.T) {
 			status.Error(codes.Unavailable, `connection error: desc = "transport: authentication handshake failed: tls: first record does not look like a TLS handshake"`),
 			"the TLS handshake with core node c:1 failed: tls: first record does not look like a TLS handshake. Check that",
 		},
+		{
+			status.Error(codes.Unavailable, `connection error: desc = "transport: authentication handshake failed: x509: certificate has expired or is not yet valid"`),
+			"not yet valid. Renew that node's certificate",
+		},
 		{status.Error(codes.Unavailable, "core node c1 reaches no replica of shard 2"), "core node c1 reaches no replica"},
 		{status.Error(codes.PermissionDenied, "edge e1 may not call X"), "role operator"},
 		{status.Error(codes.DeadlineExceeded, "context deadline exceeded"), "--timeout"},

@@ -1,6 +1,7 @@
 package addressbook_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -41,6 +42,7 @@ type world struct {
 	ca        *pki.CA
 	file      string
 	overrides addressbook.Overrides
+	lifetime  time.Duration // of the certificate that a gets at its start
 	book      *addressbook.Book
 	stop      func()
 
@@ -49,6 +51,7 @@ type world struct {
 	hosts    map[string]string // by IP address
 	copyAt   string            // the IP address of a node of another cluster
 	started  int64             // when b has started; 0: it is down
+	fixed    *pki.Credentials  // what b presents; nil: a new certificate each time
 }
 
 // inWorld runs a test after a has found b at its advertised address.
@@ -60,7 +63,7 @@ func inWorld(t *testing.T, test func(*world)) {
 			t.Fatal(err)
 		}
 		w := &world{
-			t: t, ca: ca, file: filepath.Join(t.TempDir(), addressbook.FileName), stop: func() {},
+			t: t, ca: ca, file: filepath.Join(t.TempDir(), addressbook.FileName), stop: func() {}, lifetime: time.Hour,
 			resolved: oldIP, hosts: map[string]string{oldIP: "b"}, started: 1,
 		}
 		defer func() { w.stop() }()
@@ -70,8 +73,8 @@ func inWorld(t *testing.T, test func(*world)) {
 	})
 }
 
-func (w *world) credentials(name string) *pki.Credentials {
-	certificate, err := w.ca.Issue(pki.Core, name, nil, time.Hour)
+func (w *world) credentials(name string, lifetime time.Duration) *pki.Credentials {
+	certificate, err := w.ca.Issue(pki.Core, name, nil, lifetime)
 	if err != nil {
 		panic(err)
 	}
@@ -86,7 +89,7 @@ func (w *world) credentials(name string) *pki.Credentials {
 func (w *world) restart() {
 	w.stop()
 
-	credentials := w.credentials("a")
+	credentials := w.credentials("a", w.lifetime)
 	book := addressbook.Open(addressbook.Config{
 		File: w.file, Overrides: w.overrides, Log: slog.New(slog.DiscardHandler),
 		Credentials: func() *pki.Credentials { return credentials },
@@ -137,6 +140,7 @@ func (w *world) dial(ctx context.Context, address string) (net.Conn, error) {
 		address = w.resolved
 	}
 	host := w.hosts[address]
+	fixed := w.fixed
 	w.mu.Unlock()
 
 	client, server := net.Pipe()
@@ -149,7 +153,7 @@ func (w *world) dial(ctx context.Context, address string) (net.Conn, error) {
 	case acceptsAndHangs:
 	default:
 		go func() {
-			secure := tls.Server(server, w.credentials(host).ServerConfig("h2"))
+			secure := tls.Server(server, cmp.Or(fixed, w.credentials(host, time.Hour)).ServerConfig("h2"))
 			_, _ = io.WriteString(secure, "settings") // fails if the client only connects
 		}()
 	}
@@ -287,6 +291,23 @@ func TestBrokenAddressIsReportedUntilItWorks(t *testing.T) {
 
 		w.change(func() { w.resolved = oldIP })
 		w.wantFaults(11*time.Second, 0)
+	})
+}
+
+func TestOwnExpiredCertificateIsNoFault(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.lifetime = 10 * time.Second
+		w.restart()
+
+		w.wantFaults(time.Minute, 0)
+	})
+}
+
+func TestExpiredCertificateOfPeerIsNoFault(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.change(func() { w.fixed = w.credentials("b", 10*time.Second) })
+
+		w.wantFaults(time.Minute, 0)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -149,7 +150,7 @@ func (b *Book) check(ctx context.Context, dial dialer.Dial, peer Peer) {
 	switch {
 	case err == nil:
 		e = entry{Name: found.Name, Resolved: found.Address, route: e.route, started: started, workedWith: started}
-	case !runs:
+	case !runs, b.isExpiry(err): // neither says anything about the address
 		e.failedSince = time.Time{}
 	case e.noteFailure(started, time.Now()):
 		b.cfg.Log.Warn("new connections to a core node's address fail, although the node runs", "node", e.Name, "address", target, "using", e.route, "error", err)
@@ -158,6 +159,12 @@ func (b *Book) check(ctx context.Context, dial dialer.Dial, peer Peer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.entries[peer.Address] = e
+}
+
+// isExpiry reports whether a probe has failed because this process or the peer has an expired certificate.
+func (b *Book) isExpiry(err error) bool {
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return ok && invalid.Reason == x509.Expired || time.Now().After(b.cfg.Credentials().Expires())
 }
 
 // find returns the first of some addresses at which a peer accepts connections, or "".
