@@ -62,7 +62,7 @@ func recoverShard(ctx context.Context, c *cli.Call, o *recoverOptions) error {
 		return ops.Usagef("shard %.40q: use a number from barrage core status", c.Args[0])
 	}
 
-	conn, err := o.Dial(c.Err)
+	conn, err := o.Connect(ctx, c.Err)
 	if err != nil {
 		return err
 	}

@@ -190,7 +190,7 @@ func start(ctx context.Context, c *cli.Call, d *drill) error {
 		c.Ignoref([]string{"token-key-id"}, "without --token-key")
 	}
 
-	conn, err := d.Dial(c.Err)
+	conn, err := d.Connect(ctx, c.Err)
 	if err != nil {
 		return err
 	}

@@ -34,8 +34,8 @@ func HasLeader(node *rpc.NodeStatus) bool { return controlReplica(node).GetLeade
 // but its state may be outdated, and it cannot make changes.
 func LacksLeader(node *rpc.NodeStatus) bool { return controlReplica(node) != nil && !HasLeader(node) }
 
-// connect is Dial, but leaves a node without a leader for another one in the list that has one.
-func (o Options) connect(ctx context.Context, log io.Writer) (*grpc.ClientConn, error) {
+// Connect is Dial, but leaves a node without a leader for another one in the list that has one.
+func (o Options) Connect(ctx context.Context, log io.Writer) (*grpc.ClientConn, error) {
 	conn, err := o.Dial(log)
 	if err != nil {
 		return nil, err

@@ -76,7 +76,7 @@ These commands call the core node at --server, with the operator's certificate i
 // writes warnings to log. The caller applies the timeout, because some commands send
 // many requests.
 func (o Options) Call(ctx context.Context, log io.Writer, f func(context.Context, rpc.OperatorClient) error) error {
-	conn, err := o.connect(ctx, log)
+	conn, err := o.Connect(ctx, log)
 	if err != nil {
 		return err
 	}
