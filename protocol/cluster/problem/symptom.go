@@ -47,8 +47,14 @@ func OfSymptom(symptom experience.Symptom, figures experience.Figures) *rpc.Prob
 	case experience.Unheard:
 		return PublishesRefused.Because("%s", describeRefusals("users' messages are refused", figures.Speaking))
 	case experience.TurnedAway:
+		if figures.Shed == 0 { // people count as failed for longer than their attempts do
+			return UsersCannotGetIn.Because("%s", describeRefusals("arrivals are turned away", figures.Entering))
+		}
 		return UsersCannotGetIn.Because("arrivals are turned away: %d attempts were shed, and %d connected", figures.Shed, figures.Entered)
 	case experience.Failing:
+		if figures.Failed == 0 {
+			return PublishesRefused.Because("%s", describeRefusals("messages have failed through no fault of their senders", figures.Speaking))
+		}
 		return PublishesRefused.Because("%d of %d messages failed through no fault of their senders", figures.Failed, figures.Failed+figures.Accepted)
 	case experience.Slow:
 		return AcknowledgementsSlow.Because("senders wait about %s for acknowledgements", time.Duration(figures.AckMS)*time.Millisecond)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -64,5 +65,18 @@ func TestSymptomsComeBeforeCauses(t *testing.T) {
 	}
 	if got != want {
 		t.Errorf("got %#v, want %#v", got, want)
+	}
+}
+
+// People count as failed for longer than their attempts do.
+func TestSymptomWithoutRecentFailuresNamesPeople(t *testing.T) {
+	people := experience.Turnout{Tried: 12, Failed: 5, Refusal: "timeout"}
+	figures := experience.Figures{Accepted: 9, Entered: 9, Entering: people, Speaking: people}
+
+	for _, symptom := range []experience.Symptom{experience.Failing, experience.TurnedAway} {
+		const want = "5 of the 12 who tried have not succeeded (reason: timeout)"
+		if got := OfSymptom(symptom, figures).GetCause(); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %q, want %q", symptom, got, want)
+		}
 	}
 }
