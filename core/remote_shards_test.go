@@ -317,8 +317,10 @@ func TestBothSidesOfAPartitionServeTheirOwnRooms(t *testing.T) {
 		t.Errorf("the erasure: %v, %v", erased, err)
 	}
 	if list, err := inEurope.ListRooms(t.Context(), &rpc.ListRoomsRequest{Pattern: "*o*"}); status.Code(err) != codes.Unavailable ||
-		!strings.Contains(err.Error(), "of placement tokyo cannot be read") || !strings.Contains(err.Error(), "give a pattern") {
+		!strings.Contains(err.Error(), "of placement tokyo, so the result") || !strings.Contains(err.Error(), "give a pattern") {
 		t.Errorf("a list that needs the other side: %v, %v", list, err)
+	} else if explained := rpc.Explain(err, "n1").Error(); strings.Contains(explained, "cannot reach core node") {
+		t.Errorf("a command blames the node that has responded: %s", explained)
 	}
 
 	if _, _, err := c.attachIf(c.nodes[4], 3, new(uint32(100))); status.Code(err) != codes.Unavailable {

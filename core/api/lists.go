@@ -138,8 +138,8 @@ func (s *Server) queryShards(ctx context.Context, state *rpc.ControlState, reque
 				request.response = nil
 			}
 			if code := status.Code(errs[i]); code == codes.Unavailable || code == codes.DeadlineExceeded {
-				errs[i] = status.Errorf(code, "%s cannot be read, so the result would be incomplete (%s); %s",
-					nameShard(state, request.query.GetShard()), status.Convert(errs[i]).Message(), shardDownRemedy)
+				errs[i] = status.Errorf(code, "core node %s cannot read %s, so the result would be incomplete (%s); %s",
+					s.cfg.Self.GetId(), nameShard(state, request.query.GetShard()), status.Convert(errs[i]).Message(), shardDownRemedy)
 			}
 		})
 	}

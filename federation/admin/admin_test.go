@@ -320,6 +320,16 @@ func TestDrainChecksStateAndObstacles(t *testing.T) {
 	}
 }
 
+func TestLostShardIsNotALostCore(t *testing.T) {
+	const detail = "core node c1 reaches no replica of shard 2"
+
+	got := problemOf(status.Error(codes.Unavailable, detail)).Message
+
+	if want := "core cannot serve the request: " + detail; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestEndpointDiscovery(t *testing.T) {
 	x := newTester(t)
 	first := func(query string) string {

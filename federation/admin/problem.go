@@ -111,7 +111,7 @@ func problemOf(err error) *Problem {
 // problemOfCall describes a gRPC call to core that has failed.
 func problemOfCall(err error) *Problem {
 	p := &Problem{
-		Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "no core node answers: " + rpc.Detail(err),
+		Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "core cannot serve the request: " + rpc.Detail(err),
 		Hint: "check that the core nodes are running, and check /readyz of barrage federation",
 	}
 
