@@ -805,6 +805,22 @@ function drillsPanel(title, source, regions, link) {
   );
 }
 
+// cluster/problems.ts
+var causeOf = ({ cause, drill }) => drill ? `${cause} (caused by the drill)` : cause;
+var watchStatus = (life) => new Source(life, 2 * SECOND, () => get("v1/problems"));
+function drawProblems({ survives: survives2, problems }) {
+  const rows = problems.map((p) => ({
+    key: JSON.stringify(p),
+    cells: [
+      [p.source, p.region].filter(Boolean).join(", ") || "cluster",
+      capital(causeOf(p)),
+      el("a", { href: p.runbook, target: "_blank", rel: "noreferrer" }, p.kind)
+    ]
+  }));
+  return [note(`The cluster survives ${survives2}.`), table(["Where", "Cause", "Runbook"], rows, "No problems.")];
+}
+var problemsPanel = (status) => panel("Problems", status, drawProblems);
+
 // cluster/regions.ts
 var watchRegions = (life) => new Source(
   life,
@@ -891,7 +907,7 @@ function card(r, now, summary, drill) {
       "ul",
       {},
       drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
-      problems.map((p) => el("li", { class: "problem" }, capital([p.source, p.cause].filter(Boolean).join(": ")))),
+      problems.map((p) => el("li", { class: "problem" }, capital([p.source, causeOf(p)].filter(Boolean).join(": ")))),
       service?.state === "unknown" && problems.length === 0 && el("li", {}, "None of its edges is known, or one is too old to report."),
       r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
       r.state === "draining" && el("li", {}, remaining)
@@ -1032,9 +1048,9 @@ function nodesPanel(regions, replicas) {
   const draw2 = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row6), "No core nodes.");
   return panel("Core nodes", regions, draw2, { sources: [regions, replicas] });
 }
-function shards({ nodes: nodes3 }) {
-  const all2 = (nodes3 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
-  const rows = [...new Set(all2.map((r) => r.shard))].sort((a, b) => a - b).map((shard) => {
+function shardsPanel(shards2, replicas) {
+  function row6({ shard }) {
+    const all2 = (replicas.data?.nodes ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
     const own = all2.filter((r) => r.shard === shard);
     const leader = own.find((r) => r.state === "leader");
     const others = own.filter((r) => r !== leader);
@@ -1044,13 +1060,16 @@ function shards({ nodes: nodes3 }) {
       others.length ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`)) : "–"
     ];
     return { key: `${shard}`, cells };
-  });
-  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node responds.");
+  }
+  const headings = ["Shard", "Leader", "Lag of the other replicas"];
+  const draw2 = () => table(headings, shards2.data?.shards.map(row6) ?? [], "No shard is known.");
+  return panel("Shards", replicas, draw2, { sources: [replicas, shards2] });
 }
 function machinesPage(life, activity) {
   const regions = watchRegions(life);
   const replicas = new Source(life, 4 * SECOND, () => get("v1/replicas"));
-  return [edgesPanel(regions, activity), nodesPanel(regions, replicas), panel("Shards", replicas, shards)];
+  const shards2 = new Source(life, 4 * SECOND, () => get("v1/shards"));
+  return [edgesPanel(regions, activity), nodesPanel(regions, replicas), shardsPanel(shards2, replicas)];
 }
 
 // rooms.ts
@@ -1097,21 +1116,6 @@ function searchPanel(life) {
 }
 var roomsPage = (life, activity) => el("div", { class: "columns wide-first" }, searchPanel(life), busiestPanel(activity));
 
-// cluster/problems.ts
-var watchStatus = (life) => new Source(life, 2 * SECOND, () => get("v1/problems"));
-function drawProblems({ survives: survives2, problems }) {
-  const rows = problems.map((p) => ({
-    key: JSON.stringify(p),
-    cells: [
-      [p.source, p.region].filter(Boolean).join(", ") || "cluster",
-      capital(p.cause),
-      el("a", { href: p.runbook, target: "_blank", rel: "noreferrer" }, p.kind)
-    ]
-  }));
-  return [note(`The cluster survives ${survives2}.`), table(["Where", "Cause", "Runbook"], rows, "No problems.")];
-}
-var problemsPanel = (status) => panel("Problems", status, drawProblems);
-
 // cluster/overview.ts
 function overviewPage(life, activity) {
   const regions = watchRegions(life);
@@ -1136,7 +1140,7 @@ function edit(old) {
   const regions = input({ value: old?.regions?.join(", ") ?? "" });
   const voters = select({ 3: "3", 5: "5", 7: "7", 0: "Every node" });
   const learners = input({ type: "number", min: 0, value: old?.learners ?? 0 });
-  const shards3 = input({ type: "number", min: 0, value: old?.min_shards ?? 0 });
+  const shards2 = input({ type: "number", min: 0, value: old?.min_shards ?? 0 });
   survive.value = old?.goal ?? "region";
   voters.value = `${old?.voters ?? 3}`;
   const read = () => ({
@@ -1145,7 +1149,7 @@ function edit(old) {
     regions: words(regions.value),
     voters: Number(voters.value),
     learners: Number(learners.value),
-    min_shards: Number(shards3.value)
+    min_shards: Number(shards2.value)
   });
   const before = new Map(Object.entries(read()));
   ask({
@@ -1161,7 +1165,7 @@ function edit(old) {
         old?.voters === 0 ? "If you change Survive, the regions or Learners, each shard gets 3 voters." : void 0
       ),
       field("Learners", learners, "Copies outside the home region, without a vote."),
-      field("Shards, at least", shards3, "Shards are never merged again.")
+      field("Shards, at least", shards2, "Shards are never merged again.")
     ],
     action: {
       label: old ? "Change" : "Add",
@@ -1180,7 +1184,7 @@ function confirm2(label, title, effect, method, target) {
 }
 function state(p) {
   const left = p.steps ?? (p.waiting ? [p.waiting] : []);
-  const busy = p.paused ? tag("waiting", "warn") : tag("changing", "accent");
+  const busy = p.paused || !p.steps ? tag("waiting", "warn") : tag("changing", "accent");
   return [
     p.blocked && !p.paused ? tag("blocked", "bad") : left.length ? busy : tag("in place", "good"),
     left.map((step) => el("small", {}, capital(step)))
@@ -1224,7 +1228,7 @@ function placements({ placements: all2 }) {
   ];
 }
 var nodes2 = (all2) => all2.length ? all2.map((n) => el("div", {}, `${n.node} (${n.region})`)) : "–";
-function shards2({ placements: all2 }) {
+function shards({ placements: all2 }) {
   const operator = may("operator");
   const effect = "Half of its rooms move to a new shard, and all of them pause for a moment. Shards are never merged again.";
   const rows = all2.flatMap(
@@ -1250,7 +1254,7 @@ function shards2({ placements: all2 }) {
 }
 function placementsPage(life) {
   const source = new Source(life, 2 * SECOND, () => get("v1/placements"));
-  return [panel("Placements", source, placements), panel("Shards", source, shards2)];
+  return [panel("Placements", source, placements), panel("Shards", source, shards)];
 }
 
 // cluster/versions.ts

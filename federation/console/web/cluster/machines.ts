@@ -21,6 +21,10 @@ interface Replicas {
   nodes: { id: string; disk_free_bytes: number; disk_total_bytes: number; problem?: string; replicas: Replica[] }[] | null;
 }
 
+interface Shards {
+  shards: { shard: number }[];
+}
+
 function edgesPanel(regions: Regions, { source }: Activity) {
   function row(edge: Region["edges"][number]) {
     const now = source.data?.edges.find((e) => e.name === edge.name);
@@ -64,28 +68,30 @@ function nodesPanel(regions: Regions, replicas: Source<Replicas>) {
   return panel("Core nodes", regions, draw, { sources: [regions, replicas] });
 }
 
-function shards({ nodes }: Replicas) {
-  const all = (nodes ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
-  const rows = [...new Set(all.map((r) => r.shard))]
-    .sort((a, b) => a - b)
-    .map((shard) => {
-      const own = all.filter((r) => r.shard === shard);
-      const leader = own.find((r) => r.state === "leader");
-      const others = own.filter((r) => r !== leader);
-      const cells = [
-        el("b", {}, shard === 0 ? "0 (control)" : `${shard}`),
-        leader?.node ?? tag("no reachable leader", "bad"),
-        others.length
-          ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`))
-          : "–",
-      ];
-      return { key: `${shard}`, cells };
-    });
-  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node responds.");
+/** The rows come from shards, because replicas has nothing about a shard whose nodes are all down. */
+function shardsPanel(shards: Source<Shards>, replicas: Source<Replicas>) {
+  function row({ shard }: Shards["shards"][number]) {
+    const all = (replicas.data?.nodes ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
+    const own = all.filter((r) => r.shard === shard);
+    const leader = own.find((r) => r.state === "leader");
+    const others = own.filter((r) => r !== leader);
+    const cells = [
+      el("b", {}, shard === 0 ? "0 (control)" : `${shard}`),
+      leader?.node ?? tag("no reachable leader", "bad"),
+      others.length
+        ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`))
+        : "–",
+    ];
+    return { key: `${shard}`, cells };
+  }
+  const headings = ["Shard", "Leader", "Lag of the other replicas"];
+  const draw = () => table(headings, shards.data?.shards.map(row) ?? [], "No shard is known.");
+  return panel("Shards", replicas, draw, { sources: [replicas, shards] });
 }
 
 export function machinesPage(life: AbortSignal, activity: Activity) {
   const regions = watchRegions(life);
   const replicas = new Source(life, 4 * SECOND, () => get<Replicas>("v1/replicas"));
-  return [edgesPanel(regions, activity), nodesPanel(regions, replicas), panel("Shards", replicas, shards)];
+  const shards = new Source(life, 4 * SECOND, () => get<Shards>("v1/shards"));
+  return [edgesPanel(regions, activity), nodesPanel(regions, replicas), shardsPanel(shards, replicas)];
 }

@@ -108,7 +108,8 @@ function confirm(label: string, title: string, effect: string, method: string, t
 
 function state(p: Placement) {
   const left = p.steps ?? (p.waiting ? [p.waiting] : []);
-  const busy = p.paused ? tag("waiting", "warn") : tag("changing", "accent");
+  // Without steps, nothing is being changed: the placement waits for a leader.
+  const busy = p.paused || !p.steps ? tag("waiting", "warn") : tag("changing", "accent");
   return [
     p.blocked && !p.paused ? tag("blocked", "bad") : left.length ? busy : tag("in place", "good"),
     left.map((step) => el("small", {}, capital(step))),

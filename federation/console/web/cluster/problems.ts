@@ -24,10 +24,22 @@ export interface RegionService {
   edges: { state: RegionService["state"] }[];
 }
 
+interface Problem {
+  kind: string;
+  region?: string;
+  source?: string;
+  cause: string;
+  runbook: string;
+  drill?: boolean;
+}
+
+/** Tells a drill's problems from a real failure that happens at the same time. */
+export const causeOf = ({ cause, drill }: Problem) => (drill ? `${cause} (caused by the drill)` : cause);
+
 export interface Summary {
   service: RegionService[];
   survives: string;
-  problems: { kind: string; region?: string; source?: string; cause: string; runbook: string }[];
+  problems: Problem[];
 }
 
 export type Status = Source<Summary>;
@@ -39,7 +51,7 @@ function drawProblems({ survives, problems }: Summary) {
     key: JSON.stringify(p),
     cells: [
       [p.source, p.region].filter(Boolean).join(", ") || "cluster",
-      capital(p.cause),
+      capital(causeOf(p)),
       el("a", { href: p.runbook, target: "_blank", rel: "noreferrer" }, p.kind),
     ],
   }));

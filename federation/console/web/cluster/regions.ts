@@ -8,7 +8,7 @@ import { panel, Source } from "../ui/live.ts";
 import { button, buttons, check, field, figure, input, note, type Tone, tag } from "../ui/parts.ts";
 import type { Activity, RegionActivity } from "./activity.ts";
 import { type CurrentDrill, drillIn } from "./drills.ts";
-import type { RegionService, Status, Summary, Turnout } from "./problems.ts";
+import { causeOf, type RegionService, type Status, type Summary, type Turnout } from "./problems.ts";
 
 export interface Region {
   name: string;
@@ -128,7 +128,7 @@ function card(r: Region, now: RegionActivity | undefined, summary: Summary | und
       "ul",
       {},
       drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
-      problems.map((p) => el("li", { class: "problem" }, capital([p.source, p.cause].filter(Boolean).join(": ")))),
+      problems.map((p) => el("li", { class: "problem" }, capital([p.source, causeOf(p)].filter(Boolean).join(": ")))),
       service?.state === "unknown" &&
         problems.length === 0 &&
         el("li", {}, "None of its edges is known, or one is too old to report."),

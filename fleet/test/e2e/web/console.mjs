@@ -120,6 +120,11 @@ await run(async () => {
     await says(panel(page, "Core nodes").locator("tr", { hasText: "core-ap" }), /\d ms/);
     await looksRight(page, "machines");
   });
+  await step("a shard is listed although none of its replicas responds", async () => {
+    await page.route("**/v1/replicas", (route) => route.fulfill({ json: { nodes: [] } }));
+    await says(panel(page, "Shards").locator("tr", { hasText: "0 (control)" }), "no reachable leader");
+    await page.unroute("**/v1/replicas");
+  });
   await step("an operator changes a placement, and sees why another change is refused", async () => {
     await go(page, "Placements");
     const row = panel(page, "Placements").locator("tr[data-key=default]");
@@ -266,6 +271,7 @@ await run(async () => {
     });
     await says(region(page, "ap", ".bad"), /^unknown$/);
     await says(region(page, "ap", ".bad"), "This is a drill");
+    await says(panel(page, "Problems").locator("tr", { hasText: "core node core-ap" }).first(), "(caused by the drill)");
     assert.equal(await region(page, "eu").getByText("drill").count(), 0);
     await clients(page, /^2$/);
     assert.equal(await regionFigure(page, "ap", "Users").textContent(), "–");
