@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/addressbook"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/testkit/ports"
@@ -52,7 +53,8 @@ func (c *cluster) awaitSavedPeers(n *node) {
 	c.t.Helper()
 	eventually(c.t, n.Node()+" has saved its peers", func() bool {
 		state, _ := n.State()
-		return len(addressbook.Saved(filepath.Join(n.cfg.Data, addressbook.FileName))) == len(state.GetNodes())-1
+		members := slices.DeleteFunc(slices.Clone(state.GetNodes()), (*rpc.Node).GetRemoved)
+		return len(addressbook.Saved(filepath.Join(n.cfg.Data, addressbook.FileName))) == len(members)-1
 	})
 }
 

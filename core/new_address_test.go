@@ -143,3 +143,36 @@ func TestNodesThatAllGetNewIPAddressesRejoin(t *testing.T) {
 
 	c.expectVoters(c.nodes...)
 }
+
+func TestRestoredNodeMayReturnToItsOldAddress(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 2)
+	lost, survivor := c.nodes[0], c.nodes[1]
+	backups := t.TempDir()
+	offline(t, c.backupOf(lost, "--out", backups)...)
+	lost.kill(t)
+
+	// The survivor still runs, so the restored node remembers the old addresses.
+	restored := c.namesake(lost)
+	offline(t, "restore", "--from", backups, "--data", restored.cfg.Data, "--advertise", "127.0.0.1:1", "--yes")
+	c.start(restored)
+	c.ready(restored)
+
+	survivor.kill(t)
+	survivor.cfg.Data = t.TempDir()
+	third := &node{cfg: c.config(3)}
+	c.nodes = append(c.nodes, third)
+	for _, n := range []*node{survivor, third} {
+		n.cfg.Join = []string{restored.cfg.Advertise}
+		c.start(n)
+		c.ready(n)
+	}
+	c.expectVoters(restored, survivor, third)
+	c.awaitSavedPeers(restored)
+
+	restored.cfg.Listen = lost.cfg.Listen
+	c.restart(restored)
+
+	c.expectVoters(restored, survivor, third)
+}

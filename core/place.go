@@ -56,7 +56,7 @@ func (p place) checkAtStart(ctx context.Context, ln net.Listener, log *slog.Logg
 	// This replaces the nil listener in each return statement below.
 	defer func() { next = stop() }()
 
-	if err := p.checkRestore(ctx); err != nil {
+	if err := p.checkRestore(ctx, peers); err != nil {
 		return nil, err
 	}
 
@@ -73,7 +73,7 @@ func (p place) checkAtStart(ctx context.Context, ln net.Listener, log *slog.Logg
 // checkRestore repeats the check of a restore when its node starts. The old cluster may have returned since, or have members that
 // the backup does not know, and the node may have another address than the restore was told. It also decides whether a node of
 // a restored cluster goes on protecting the old one: see claim.Source.
-func (p place) checkRestore(ctx context.Context) error {
+func (p place) checkRestore(ctx context.Context, peers []string) error {
 	if len(p.member.RestoredOver) == 0 {
 		return nil
 	}
@@ -81,7 +81,13 @@ func (p place) checkRestore(ctx context.Context) error {
 	addresses := p.sourceAddresses(ctx)
 	tookOver := false
 	if !p.member.JoinedRestored {
-		if err := (claim.Restore{Address: p.address, Members: addresses}).Check(ctx, p.dial, p.cfg.Displace); err != nil {
+		restored := claim.Restore{Address: p.address, Members: addresses}
+
+		// Until this node has peers, another process of its cluster can only be a copy of it.
+		if len(peers) > 0 {
+			restored.Cluster = p.member.Cluster
+		}
+		if err := restored.Check(ctx, p.dial, p.cfg.Displace); err != nil {
 			return err
 		}
 		tookOver = slices.Contains(addresses, p.address)

@@ -16,11 +16,14 @@ import (
 type Restore struct {
 	Address string   // of the restored node
 	Members []string // the addresses of the old cluster's members
+	// Cluster is the restored cluster's ID, once other nodes have joined it. They may have reused the old addresses.
+	Cluster string
 }
 
 // Check returns a Conflict if the restored node takes a member's address while any member is running. A nil dial means TCP.
 //
-// The member may belong to any cluster. The sources do not know the id of one that an earlier restore has made from them.
+// The member may belong to any cluster but r.Cluster. The sources do not know the id of one that an earlier restore has made
+// from them.
 func (r Restore) Check(ctx context.Context, dial dialer.Dial, override Override) error {
 	// A member may have got the address after the backup, or have it under another name.
 	addresses := r.Members
@@ -31,6 +34,10 @@ func (r Restore) Check(ctx context.Context, dial dialer.Dial, override Override)
 		addresses = append(slices.Clip(addresses), r.Address)
 	}
 	running := RunningAt(ctx, dial, addresses, nil)
+	if r.Cluster != "" {
+		joined := RunningAt(ctx, dial, running, []string{r.Cluster})
+		running = slices.DeleteFunc(running, func(address string) bool { return slices.Contains(joined, address) })
+	}
 
 	// An interrupted probe does not show that a member is gone.
 	if err := ctx.Err(); err != nil {
