@@ -470,6 +470,18 @@ func TestRehearsalTakesNothingFromItsSource(t *testing.T) {
 		return strings.Contains(err.Error(), "still running at "+production.cfg.Advertise)
 	})
 
+	// An edge that has just started may be the source's or the copy's own. It gets in only when it has no other choice.
+	stream, _, err := c.attachIf(rehearsal, 1, new(uint32(0)))
+	if !strings.Contains(fmt.Sprint(err), "restored copy of your cluster") {
+		t.Fatalf("a new edge that asks for a healthy node: got %v, want a refusal", err)
+	}
+	if len(stream.Trailer().Get(rpc.UnhealthyKey)) == 0 {
+		t.Error("the refusal does not tell the edge that it may come back")
+	}
+	if _, welcome, err := c.attachIf(rehearsal, 2, nil); welcome == nil {
+		t.Errorf("a new edge that accepts any node: got %v, want a welcome", err)
+	}
+
 	refuses(t, "which is still running", c.backupOf(rehearsal, "--out", backups)...)
 	if files, _ := filepath.Glob(filepath.Join(backups, "barrage-*")); len(files) != 1 {
 		t.Errorf("the folder has %q, want only the source's backup", files)

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/cluster/survey"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/survival"
 )
@@ -213,6 +214,16 @@ func (s *Server) admit(stream rpc.Core_AttachServer, maxProblems *uint32, region
 	if maxProblems == nil {
 		return h, nil
 	}
+
+	// An edge that has just started stays with the first cluster that it reaches, so it must try its other nodes before a
+	// rehearsal. The rehearsal's own edges have no better node, and come back without a limit.
+	if slices.Contains(metadata.ValueFromIncomingContext(stream.Context(), clusterid.Key), clusterid.None) {
+		if err := s.source.CheckGone(); err != nil {
+			stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
+			return nil, status.Error(codes.Unavailable, err.Error())
+		}
+	}
+
 	if first := s.health.Objection(h, *maxProblems, region); first != nil {
 		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
 		return nil, status.Errorf(codes.Unavailable, "core node %s cannot serve shard %s: %s", s.cfg.Self.GetId(), survey.ShardName(first.GetShard()), first.GetProblem())
