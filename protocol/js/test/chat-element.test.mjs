@@ -447,6 +447,27 @@ for (const [next, want] of [
   });
 }
 
+test("a message that fails during a sign-out returns to the input, and not to the list", async (t) => {
+  const server = serve(t);
+  server.room("lobby").publish("earlier", "bob");
+  let isOffline = false;
+  const chat = await mount({ token: () => (isOffline ? Promise.reject(new Error("offline")) : "ada") });
+  await until(() => textOf(chat, "text") === "earlier");
+
+  isOffline = true;
+  chat.reconnect();
+  type(chat, "hello");
+  pressEnter(chat);
+  await until(() => textOf(chat, "text") === "hello");
+
+  isOffline = false;
+  chat.reconnect();
+  await until(() => textOf(chat, "text").includes("earlier"));
+
+  assert.equal(textOf(chat, "text"), "earlier");
+  assert.equal(inputOf(chat).value, "hello");
+});
+
 test("the next user does not inherit the mark for an unread mention", async (t) => {
   const server = serve(t);
   let user = "ada";

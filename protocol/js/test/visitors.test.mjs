@@ -39,7 +39,7 @@ test("a visitor with a new id keeps the list, without what the previous id tried
   assert.deepEqual(texts(), ["1", "2"]);
 });
 
-test("a refused token empties the list, and history refills it when the user is back", async (t) => {
+test("a refused token empties the list until the user is back", async (t) => {
   const { server, client, pass } = setup(t);
   let isSignedIn = true;
   const phone = client(() => {
@@ -72,7 +72,8 @@ test("a refused token empties the list, and history refills it when the user is 
 test("a user who signs in without a network sees nothing of the previous one", async (t) => {
   const { server, client, pass } = setup(t);
   server.room("lobby").role("ada", "moderator");
-  const phone = client("ada");
+  let user = "ada";
+  const phone = client(() => user);
   const room = phone.room("lobby");
   const closedRoom = phone.room("kitchen");
   await room.publish("sent by ada");
@@ -94,13 +95,101 @@ test("a user who signs in without a network sees nothing of the previous one", a
   assert.equal(room.state.can.moderate, false);
   assert.deepEqual(phone.room("kitchen").messages, []);
 
-  // Ada returns, and does not see what the other user has left.
+  // The writer may have left too.
+  phone.reconnect();
+  assert.deepEqual(room.messages, []);
+
+  user = "eve";
+  server.up(url);
+  await pass(10_000);
+  assert.deepEqual(
+    room.messages.map(({ text }) => text),
+    ["sent by ada"],
+  );
+});
+
+test("a user whose reconnect() has failed gets the whole list back, with what was not sent", async (t) => {
+  const { server, client, pass } = setup(t);
+  const phone = client(() => "ada");
+  const room = phone.room("lobby", { recent: 0 });
+  await room.publish("sent");
+  await pass(100);
+
+  server.down(url);
+  await pass(100);
+  outcome(room.publish("failed before", { timeout: 100 }));
+  outcome(room.publish("failed meanwhile", { timeout: 5000 }));
+  await pass(200);
+
+  phone.reconnect();
+  await pass(10_000);
+  assert.deepEqual(room.messages, []);
+
+  outcome(room.publish("between two calls"));
   server.up(url);
   phone.reconnect();
   await pass(200);
+
   assert.deepEqual(
-    room.messages.map(({ text }) => text),
-    ["sent by ada", "unsent by ada"],
+    room.messages.map(({ text, status }) => [text, status]),
+    [
+      ["sent", "sent"],
+      ["failed before", "failed"],
+      ["failed meanwhile", "failed"],
+      ["between two calls", "failed"],
+    ],
+  );
+});
+
+test("a visitor's concealed list does not pass to a user whose first join was not answered", async (t) => {
+  const player = new Player({});
+  t.after(() => player.end());
+  const connect = (user) => [
+    { dial: true, within: [0, 5000] },
+    { client: { connect: {} } },
+    { reply: { connected: { user } } },
+    { client: { join: {} } },
+  ];
+  const joined = (can, more) => ({ reply: { joined: { epoch: "a", head: 1, rights: { role: "member", can }, ...more } } });
+  const failedReconnect = [{ app: "reconnect" }, { closes: true }, { dial: true }, { client: { connect: {} } }, { cut: true }];
+
+  for (const line of [
+    { app: "join", room: "lobby" },
+    ...connect("ada"),
+    joined(["history"], { messages: [{ seq: 1, sender: "bob", text: "needs the right to read history" }] }),
+    { app: "reconnect" },
+    { closes: true },
+    ...connect("eve"),
+    ...failedReconnect,
+    ...connect("eve"),
+    joined([], { recovered: true }),
+  ]) {
+    await player.play(line);
+  }
+  await player.clock.settle();
+
+  assert.deepEqual(player.app.rooms.get("lobby").messages, []);
+});
+
+test("a message that was retracted during a sign-out does not return with its reader", async (t) => {
+  const { server, client, pass } = setup(t);
+  const phone = client(() => "ada");
+  const room = phone.room("lobby");
+  const { seq } = await room.publish("regretted");
+  await pass(100);
+
+  server.down(url);
+  phone.reconnect();
+  await pass(200);
+  server.room("lobby").retract(seq);
+
+  server.up(url);
+  phone.reconnect();
+  await pass(200);
+
+  assert.deepEqual(
+    room.messages.map(({ text, status }) => [text, status]),
+    [["", "gone"]],
   );
 });
 

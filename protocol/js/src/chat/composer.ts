@@ -239,7 +239,11 @@ export class Composer {
     const { replyTo, replyEpoch, key } = draft.value;
     const text = this.input.value.trim();
 
-    room.publish({ text: withoutEscape(text), replyTo, replyEpoch }, { key }).catch((error: BarrageError) => {
+    const published = room.publish({ text: withoutEscape(text), replyTo, replyEpoch }, { key });
+    // The line is looked up now, because a sign-out may conceal it before it fails.
+    const line = room.messages[room.messages.length - 1];
+
+    published.catch((error: BarrageError) => {
       if (error.code === "held") return notice.inform(strings.held);
 
       // This code does not prove that the user has changed: a site may call `reconnect()` twice for the same one.
@@ -249,8 +253,7 @@ export class Composer {
       if (!hasAuthorLeft && commandIn(draft.value.text) !== undefined) return;
 
       // The text moves from the list back into the input. In a busy room, its line would be gone within seconds.
-      const line = room.messages.find((entry) => entry.key === error.key && entry.status === "failed");
-      if (line) room.discard(line);
+      if (line && line.key === error.key) room.discard(line);
 
       // A draft without an author would go to the next user.
       if (hasAuthorLeft && !author) return;

@@ -46,6 +46,8 @@ export class Lines<T> {
   /** The cached result of `entries`; undefined after a change. */
   private shown?: readonly Entry<T>[] = [];
   private pause?: Pause;
+  /** Set while the list is concealed: the keys of the only lines that are shown. */
+  private exposedKeys?: Set<string | undefined>;
 
   constructor(
     readonly keep: number,
@@ -61,7 +63,8 @@ export class Lines<T> {
 
   /** Built when it is read, since a busy room changes far more often than it is drawn. */
   get entries(): readonly Entry<T>[] {
-    this.shown ??= this.lines.filter((line) => !line.hidden).map((line) => line.entry);
+    const isExposed = ({ entry }: Line<T>) => this.exposedKeys?.has(entry.key) ?? true;
+    this.shown ??= this.lines.filter((line) => !line.hidden && isExposed(line)).map((line) => line.entry);
     return this.shown;
   }
 
@@ -146,6 +149,24 @@ export class Lines<T> {
     this.lines = this.lines.filter((line) => !matches(line));
     if (removed.some((line) => !line.hidden)) this.touch();
     return removed;
+  }
+
+  /** Shows no line until `reveal`. The lines are still kept up to date. */
+  conceal(): void {
+    this.exposedKeys = new Set();
+    this.touch();
+  }
+
+  /** Exempts the line with this key from `conceal`. */
+  expose(key: string): void {
+    this.exposedKeys?.add(key);
+    this.touch();
+  }
+
+  reveal(): void {
+    if (!this.exposedKeys) return;
+    this.exposedKeys = undefined;
+    this.touch();
   }
 
   /** Makes space for older lines, and keeps them while the next messages arrive. */

@@ -103,6 +103,7 @@ export class MessageList<T> {
   /** Removes everything. */
   clear(): void {
     this.lines.remove(() => true);
+    this.lines.reveal();
     this.lines.showNewest();
     this.undecided = [];
     this.ofOtherEpoch = [];
@@ -139,6 +140,7 @@ export class MessageList<T> {
     this.takeUnsent(key);
     if (this.lines.all.some(({ entry }) => entry.key === key)) return;
 
+    this.lines.expose(key);
     if (!this.hasPending()) this.pendingAfter = this.lines.end();
     // The entry keeps the epoch of the message that it answers, so that a retry cannot answer another one.
     const message = this.byUser({ ...this.blank(), ...contentOf(draft), epoch: draft.replyEpoch ?? this.epoch });

@@ -51,8 +51,8 @@ export class SharedRoom<T> implements OpenRoom, Member {
   private muteTimer?: ReturnType<typeof setTimeout>;
   /** The room is lost, but the next join will have a new token. */
   expectsNewToken = false;
-  /** `signedOut` has emptied the list since the last join. */
-  private wasEmptied = false;
+  /** `signedOut` has concealed the list since the last join. */
+  private wasConcealed = false;
 
   constructor(
     readonly connection: Connection,
@@ -144,20 +144,25 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   restarted(): void {
     this.expectsNewToken = true;
-    // Whoever has written since the sign-out was never named, so no later connection would remove those lines.
+    // Whoever has written since the sign-out may have left too.
     if (this.connection.isSignedOut) this.signedOut();
   }
 
-  /** Removes what the user has seen and written. The position stays, in case the user returns. */
+  /**
+   * Conceals what the user has seen and written. It is kept in case the user returns, because history has no unsent messages,
+   * and not every user may read it.
+   */
   signedOut(): void {
-    const { receiver, wasEmptied } = this;
-    this.wasEmptied = true;
-    this.view.clear();
-    if (receiver) this.view.restart(receiver.position);
+    // No reply to a join has said whether the list may pass to the last connection's user.
+    if (this.hasNewUser) this.changeUser();
+
+    const { receiver, wasConcealed } = this;
+    this.wasConcealed = true;
+    this.view.conceal(receiver?.position);
 
     this.setRights(undefined, outside);
     this.publisher.showPending();
-    if (receiver && !wasEmptied) this.view.reportReset("user");
+    if (receiver && !wasConcealed) this.view.reportReset("user");
   }
 
   /** Also called when the user or the rights change, since they decide whom the room hides. */
@@ -210,9 +215,12 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   joined(reply: Read<wire.Joined>, rewound: boolean): void {
     const since = rewound ? undefined : this.receiver?.position;
-    const startsEmpty = !this.receiver || this.wasEmptied;
-    if (this.wasEmptied) this.publisher.showPending();
-    this.wasEmptied = false;
+    const isFirst = !this.receiver;
+
+    // If the user has changed, the lines that the new one may not see are gone by now.
+    this.view.list.lines.reveal();
+    if (this.wasConcealed) this.publisher.showPending();
+    this.wasConcealed = false;
 
     const state = {
       phase: "joined",
@@ -231,7 +239,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const arrivals = receiver.joined(reply, since, this.options.deliverRate !== 0);
     this.deliver({ after, arrivals, rewound });
     const hasOlder = after.seq >= (reply.first ?? 1);
-    if (startsEmpty && hasOlder && this.state.can.history && !this.view.delayer) this.pager.fill();
+    if (isFirst && hasOlder && this.state.can.history && !this.view.delayer) this.pager.fill();
   }
 
   delayed(error: BarrageError): void {

@@ -171,7 +171,20 @@ export class View<T> {
     this.delayer?.restart(position.seq);
   }
 
-  /** Forgets everything, because the user has changed or may have. */
+  /** Shows nothing until the list is revealed, because the user may have changed. The room continues after `position`. */
+  conceal(position?: Position): void {
+    this.list.lines.conceal();
+    this.list.lines.showNewest();
+
+    // `follow` would go on delivering what it has delayed. It loads the messages again after the next join.
+    if (position && this.delayer) {
+      this.delivered = new Delivered();
+      this.restart(position);
+    }
+    this.options.counted();
+  }
+
+  /** Forgets everything, because another user has signed in. */
   clear(): void {
     this.version++;
     this.list.clear();
