@@ -193,6 +193,27 @@ test("a message that was retracted during a sign-out does not return with its re
   );
 });
 
+test("a stored message does not stay in the list of another user", async (t) => {
+  const { server, client, pass } = setup(t);
+  let saved = null;
+  const storage = { getItem: () => saved, setItem: (_, value) => (saved = value), removeItem() {} };
+  const before = client("ada", { storage });
+  await before.room("lobby").join();
+
+  server.down(url);
+  await pass(100);
+  outcome(before.room("lobby").publish("unsent by ada"));
+  before.background(true);
+
+  const room = client("eve", { storage }).room("lobby");
+  before.close();
+  server.up(url);
+  await pass(5000);
+
+  assert.equal(room.state.phase, "joined");
+  assert.deepEqual(room.messages, []);
+});
+
 test("a track drops the previous user's comments, which may be shadowed", async (t) => {
   const { client, pass } = setup(t);
   let user = "ada";

@@ -33,7 +33,9 @@ export class Publisher<T> {
       (error: BarrageError) => {
         const isEmpty = !draft.text && !draft.kind && !draft.data;
         const wasWithdrawn = error.code === "aborted" && error.outcome === "not_sent";
-        if (isEmpty || wasWithdrawn) list.discard(key);
+        // A room that has never been joined sees no change of user, so it does not clear its list.
+        const isPreviousUsers = error.code === "user_changed" && publish.user !== undefined;
+        if (isEmpty || wasWithdrawn || isPreviousUsers) list.discard(key);
         else list.failed(key, error);
         if (isEmpty && error.code === "malformed") warn(error); // the list has no entry that would show the error
       },
