@@ -26,7 +26,7 @@ export class Connection implements Link {
   actingUser?: string;
   isSignedOut = false;
   /** The application has called `reconnect()`, and neither a connection nor a failure has followed yet. */
-  private userMayChange = false;
+  userMayChange = false;
   /** The resume token, which lets the next connection continue as this client. */
   resume?: string;
   readonly log?: Log;

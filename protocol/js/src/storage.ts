@@ -21,9 +21,10 @@ export function save(options: ClientOptions, connection: Connection, resume?: st
   withStorage(options, (storage, name) => {
     storage.removeItem(name); // leave no stale state behind if the new state does not fit
 
-    // All are stored under one user. Those that no connection has attributed yet may be somebody else's.
+    // All are stored under one user. After a sign-out, those that no connection has attributed yet may be somebody else's.
     const { user } = connection.state;
-    const publishes = [...connection.outbox.pending].filter((publish) => publish.user === user);
+    const assumedAuthor = connection.userMayChange || connection.isSignedOut ? undefined : user;
+    const publishes = [...connection.outbox.pending].filter((publish) => (publish.user ?? assumedAuthor) === user);
     const saved: Saved = [
       user ?? null,
       resume ?? null,

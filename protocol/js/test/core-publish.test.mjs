@@ -226,6 +226,26 @@ test("what an author writes before connecting is not stored under the previous u
   assert.deepEqual(log(server), ["from ada"]);
 });
 
+test("what a reopened page writes without a connection survives the next reload", async (t) => {
+  const { server, client, pass } = setup(t);
+  let saved = JSON.stringify(["ada", null, []]);
+  const storage = { getItem: () => saved, setItem: (_, value) => (saved = value), removeItem() {} };
+
+  server.down("ws://test/v1/ws");
+  const reopened = client("ada", { storage });
+  outcome(reopened.room("lobby").publish("from ada"));
+  reopened.background(true);
+  const savedInBackground = saved;
+  reopened.close();
+
+  server.up("ws://test/v1/ws");
+  saved = savedInBackground;
+  client("ada", { storage });
+  await pass(500);
+
+  assert.deepEqual(log(server), ["from ada"]);
+});
+
 test("setting the clock back does not change a publish's timeout", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
