@@ -327,7 +327,6 @@ func TestClearWarnsWhileItDeletes(t *testing.T) {
 		var out, diagnostics bytes.Buffer
 
 		err := room.Command().Run(t.Context(), append([]string{"clear", "lobby"}, operatortest.Serve(t, core)...), &out, &diagnostics)
-
 		if err != nil {
 			t.Errorf("level %d: got %v, but a script needs no --yes", level, err)
 		}
