@@ -97,6 +97,20 @@ func (h *host) prints(text string, args ...string) {
 	h.await(text, func() (string, error) { return h.try(args...) })
 }
 
+// warns repeats a command until its diagnostics or its output have a text.
+func (h *host) warns(text string, args ...string) {
+	h.t.Helper()
+	h.await(text, func() (string, error) {
+		ctx, cancel := context.WithTimeout(h.t.Context(), rig.CommandTimeout)
+		defer cancel()
+
+		cmd := exec.CommandContext(ctx, h.Program, args...)
+		cmd.Env = append(os.Environ(), h.Env...)
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	})
+}
+
 func (h *host) userToken() string {
 	return h.run("token", "sign", "--user", "ann", "--room", "*=member")
 }

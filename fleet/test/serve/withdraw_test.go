@@ -169,7 +169,7 @@ func TestAuditLogHasOnlyRemovalsThatHappened(t *testing.T) {
 	}
 
 	// Core's own remedy does not bring a machine back.
-	a.prints("join again with a new token", "status")
+	a.warns("join again with a new token", "status")
 }
 
 func TestReplaceCANeverReturnsToTheOldOne(t *testing.T) {

@@ -48,6 +48,11 @@ func (o Options) Connect(ctx context.Context, log io.Writer) (*grpc.ClientConn, 
 
 	if better := o.dialNodeWithLeader(ctx, node.GetCluster()); better != nil {
 		_ = conn.Close() // fails only if it is closed
+
+		// The cluster's status says nothing about a node that it has removed, and that may be the operator's own machine.
+		if id := node.GetNode().GetId(); slices.Contains(probe(ctx, better).GetRemoved(), id) {
+			_, _ = fmt.Fprintf(log, "warning: using another core node than %s: %s\n", Printable(id), Printable(node.GetProblem()))
+		}
 		return better, nil
 	}
 
