@@ -3,7 +3,7 @@
 import { maxPagesInFlight } from "./bounds.js";
 import { after, backOff, type Due } from "./clock.js";
 import { aborted, type Deadline, onAbort, timedOut } from "./deadline.js";
-import { authorUnknown, type BarrageError, userChanged, withDetails } from "./errors.js";
+import { type BarrageError, userChanged, withDetails } from "./errors.js";
 import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { type Link, offlineCause } from "./link.js";
@@ -88,9 +88,9 @@ export class Calls {
     for (const call of this.pending) this.giveUp(call, error);
   }
 
-  /** The user may change, so the next connection cannot tell who has made the calls that have no user yet. Page reads continue. */
-  failUnattributed(): void {
-    for (const call of this.pending) if (call.user === undefined && !isPage(call)) this.giveUp(call, authorUnknown());
+  /** Sets the user of the calls that have none yet. */
+  attribute(user?: string): void {
+    for (const call of this.pending) call.user ??= user;
   }
 
   /**

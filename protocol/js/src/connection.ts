@@ -1,6 +1,7 @@
 // Keeps the client connected while something needs a connection. Two sessions may overlap, so that a move to another edge
 // interrupts nothing. All timed work happens in `tick`.
 import { Calls } from "./calls.js";
+import { userOf } from "./claims.js";
 import { type Due, now, Ticker } from "./clock.js";
 import { debugLog, describeState, type Log } from "./debug.js";
 import { Dialer } from "./dialer.js";
@@ -25,8 +26,8 @@ export class Connection implements Link {
   oldSession?: Session;
   actingUser?: string;
   isSignedOut = false;
-  /** The application has called `reconnect()`, and neither a connection nor a failure has followed yet. */
-  userMayChange = false;
+  /** The application has called `reconnect()`, and no connection, failure or token of the same user has followed yet. */
+  private userMayChange = false;
   /** The resume token, which lets the next connection continue as this client. */
   resume?: string;
   readonly log?: Log;
@@ -56,6 +57,10 @@ export class Connection implements Link {
           ? temporary("token_failed", "The token function timed out")
           : temporary("unreachable", `${endpoint || options.discover} did not respond in time`),
     });
+  }
+
+  get lastNamedUser(): string | undefined {
+    return userOf(this.tokens.latest) ?? this.state.user;
   }
 
   time(): number {
@@ -107,11 +112,13 @@ export class Connection implements Link {
   reconnect(): void {
     if (this.endedBy?.code === "closed") return;
 
+    // Only what the application does from now on belongs to whoever connects next.
+    this.outbox.attribute(this.lastNamedUser);
+    this.calls.attribute(this.lastNamedUser);
+
     this.endedBy = undefined;
     this.actingUser = undefined;
     this.userMayChange = true;
-    this.outbox.failUnattributed();
-    this.calls.failUnattributed();
 
     this.stop({ phase: "connecting" });
     // This tells the token function not to return its cached token.
@@ -202,6 +209,9 @@ export class Connection implements Link {
 
   private async open(session: Session, endpoint: string): Promise<void> {
     const token = await this.tokens.get();
+    const user = userOf(token);
+    if (user && user === this.state.user && !session.endedAt) this.userMayChange = false;
+
     session.open(this.options.WebSocket ?? optionalWebSocket(), endpoint, {
       token,
       client: `barrage-js/1.0 ${this.options.app ?? ""}`.trim(),

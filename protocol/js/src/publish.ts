@@ -5,7 +5,7 @@ import { randomKey, size, toBase64 } from "./bytes.js";
 import { checkCallOptions, checkedDraft, checkString } from "./check.js";
 import { backOff, between, type Due, now } from "./clock.js";
 import { aborted, type Deadline, deadlineOf, onAbort, timedOut } from "./deadline.js";
-import { authorUnknown, BarrageError, temporary, userChanged, withDetails } from "./errors.js";
+import { BarrageError, temporary, userChanged, withDetails } from "./errors.js";
 import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { maxClientFrame, maxPublishTimeout } from "./limits.js";
@@ -188,9 +188,9 @@ export class Outbox {
     return [...this.pending].filter((publish) => publish.room === room && !isPreviousUsers(publish));
   }
 
-  /** The user may change, so the next connection cannot tell who has written the messages that have no user yet. */
-  failUnattributed(): void {
-    for (const publish of this.pending) if (publish.user === undefined) publish.fail(authorUnknown());
+  /** Sets the user of the publishes that have none yet. */
+  attribute(user?: string): void {
+    for (const publish of this.pending) publish.user ??= user;
   }
 
   /** One user's messages are never published in the name of another. */

@@ -6,7 +6,8 @@ import type * as wire from "./frames.js";
 import type { ClientOptions, Danmaku, Draft, StorageLike } from "./types.js";
 
 /** The stored form. Pages with older versions of the SDK read and write it too. `until` is in Unix milliseconds. */
-type Saved = [user: string | null, resume: string | null, publishes: [publish: wire.Publish, until: number][]];
+type Saved = [user: string | null, resume: string | null, publishes: SavedPublish[]];
+type SavedPublish = [publish: wire.Publish, until: number, author?: string | null];
 
 /** Storage may be full, blocked or contain foreign data. In that case nothing survives a page reload. */
 function withStorage(options: ClientOptions, use: (storage: StorageLike, name: string) => void): void {
@@ -21,14 +22,15 @@ export function save(options: ClientOptions, connection: Connection, resume?: st
   withStorage(options, (storage, name) => {
     storage.removeItem(name); // leave no stale state behind if the new state does not fit
 
-    // All are stored under one user. After a sign-out, those that no connection has attributed yet may be somebody else's.
-    const { user } = connection.state;
-    const assumedAuthor = connection.userMayChange || connection.isSignedOut ? undefined : user;
-    const publishes = [...connection.outbox.pending].filter((publish) => (publish.user ?? assumedAuthor) === user);
+    const { lastNamedUser, outbox, state } = connection;
     const saved: Saved = [
-      user ?? null,
+      state.user ?? null,
       resume ?? null,
-      publishes.map(({ encoded, deadline }) => [encoded, Date.now() + deadline.at - now()]),
+      [...outbox.pending].map(({ encoded, deadline, user }) => [
+        encoded,
+        Date.now() + deadline.at - now(),
+        user ?? lastNamedUser,
+      ]),
     ];
     storage.setItem(name, JSON.stringify(saved));
   });
@@ -46,7 +48,7 @@ export function restore(options: ClientOptions, connection: Connection): void {
     connection.resume = resume ?? undefined;
     connection.state = { ...connection.state, user: user ?? undefined };
 
-    for (const [encoded, until] of publishes) {
+    for (const [encoded, until, author] of publishes) {
       const { room = "", key, text, kind, data, reply_to: replyTo, reply_epoch: replyEpoch, danmaku, traceparent } = encoded;
       const timeout = until - Date.now();
       if (!(timeout > 0)) continue; // after the timeout, the server may have forgotten the key
@@ -56,7 +58,7 @@ export function restore(options: ClientOptions, connection: Connection): void {
       if (danmaku) draft.danmaku = { at, ...style } as Danmaku;
 
       const publish = connection.outbox.add(room, draft, { key, timeout }, { maybeSent: true });
-      publish.user = user ?? undefined;
+      publish.user = author ?? user ?? undefined;
     }
   });
 }

@@ -427,10 +427,10 @@ test("after a sign-out without a network, the draft and the notice are hidden", 
 });
 
 for (const [next, want] of [
-  ["ada", "hello"],
-  ["bob", ""],
+  ["ada", ["hello"]],
+  ["bob", []],
 ]) {
-  test(`a message of ada between two calls of reconnect() leaves "${want}" in the input of ${next}`, async (t) => {
+  test(`a message of ada between two calls of reconnect() is sent only for her, when ${next} connects`, async (t) => {
     const server = serve(t);
     let user = "ada";
     const chat = await mount({ token: () => user });
@@ -442,12 +442,16 @@ for (const [next, want] of [
     chat.reconnect();
     await until(() => sent(server, "join").length > 1 && !textOf(chat, "status").includes("onnecting"));
 
-    assert.equal(inputOf(chat).value, want);
-    assert.equal(textOf(chat, "notice").includes("not sent"), want !== "");
+    assert.deepEqual(
+      sent(server, "publish").map(({ text }) => text),
+      want,
+    );
+    assert.equal(inputOf(chat).value, "");
+    assert.equal(textOf(chat, "notice"), "");
   });
 }
 
-test("a message that fails during a sign-out returns to the input, and not to the list", async (t) => {
+test("a refused message from during a sign-out returns to the input, and not to the list", async (t) => {
   const server = serve(t);
   server.room("lobby").publish("earlier", "bob");
   let isOffline = false;
@@ -460,9 +464,10 @@ test("a message that fails during a sign-out returns to the input, and not to th
   pressEnter(chat);
   await until(() => textOf(chat, "text") === "hello");
 
+  server.refuse("publish", "blocked");
   isOffline = false;
   chat.reconnect();
-  await until(() => textOf(chat, "text").includes("earlier"));
+  await until(() => textOf(chat, "text").includes("earlier") && inputOf(chat).value);
 
   assert.equal(textOf(chat, "text"), "earlier");
   assert.equal(inputOf(chat).value, "hello");

@@ -1,10 +1,11 @@
 // Publishes: once, in order, and with an outcome, whatever happens on the way.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { outcome, settle, setup } from "./core-help.mjs";
+import { outcome, settle, setup, url } from "./core-help.mjs";
 
 const publishes = (server) => server.sent.filter((sent) => sent.command === "publish");
 const log = (server) => server.room("lobby").messages.map((m) => m.text);
+const tokenOf = (sub) => `e30.${Buffer.from(JSON.stringify({ sub })).toString("base64url")}.c2ln`;
 
 test("a publish resolves to its ack", async (t) => {
   const { server, client } = setup(t, {
@@ -178,52 +179,133 @@ test("one user's messages are never sent as another user", async (t) => {
   assert.equal(server.room("lobby").messages[0].sender, "eve");
 });
 
-test("what an author does before connecting is not sent for the next user", async (t) => {
-  const { server, client, pass } = setup(t);
-  let user = "ada";
-  const phone = client(() => user);
-  const room = phone.room("lobby");
-  await room.publish("from ada");
+/** A phone whose app knows `phone.user`. Without a network, it has a token only if `hasTokensOffline`. */
+function phoneOf({ server, client, pass }, hasTokensOffline, options) {
+  const phone = {
+    user: "ada",
+    isOnline: true,
+    start() {
+      phone.client = client(() => {
+        if (!phone.isOnline && !hasTokensOffline) throw Error("offline");
+        return tokenOf(phone.user);
+      }, options);
+      phone.room = phone.client.room("lobby");
+      return pass(100);
+    },
+    setOnline(isOnline) {
+      phone.isOnline = isOnline;
+      server[isOnline ? "up" : "down"](url);
+    },
+    signIn(user) {
+      phone.user = user;
+      phone.client.reconnect();
+      return pass(100);
+    },
+  };
+  return phone;
+}
 
-  server.down("ws://test/v1/ws");
-  user = "bob";
-  phone.reconnect();
-  const published = outcome(room.publish("from bob"));
-  const reported = outcome(room.report(1));
-  await pass(200);
+const senders = (server) => server.room("lobby").messages.map(({ sender, text }) => `${sender}: ${text}`);
 
-  server.up("ws://test/v1/ws");
-  user = "eve";
-  phone.reconnect();
-  await pass(200);
+// The first user connects, unless it is "-". The second one writes without a network, and the third one connects.
+const handovers = [
+  { users: ["ada", "ada", "ada"], isSent: true },
+  { users: ["-", "ada", "ada"], isSent: true },
+  { users: ["ada", "bob", "eve"], isSent: false },
+  { users: ["ada", "ada", "eve"], isSent: false },
+  { users: ["ada", "zoë~~~", "zoë~~~"], isSent: true, needsTokens: true },
+  { users: ["ada", "bob", "ada"], isSent: false, needsTokens: true },
+  { users: ["-", "ada", "eve"], isSent: false, needsTokens: true },
+];
 
-  assert.equal((await published).code, "user_changed");
-  assert.equal((await reported)?.code, "user_changed");
-  assert.deepEqual(log(server), ["from ada"]);
+for (const { users, isSent, needsTokens } of handovers) {
+  const [first, writer, last] = users;
+
+  for (const hasTokensOffline of needsTokens ? [true] : [true, false]) {
+    const circumstances = `${users.join(", ")}, ${hasTokensOffline ? "with" : "without"} tokens`;
+
+    const goOffline = async (phone) => {
+      phone.setOnline(first !== "-");
+      await phone.start();
+      phone.setOnline(false);
+      await phone.signIn(writer);
+    };
+
+    test(`a command from before reconnect() is sent only for its author: ${circumstances}`, async (t) => {
+      const world = setup(t);
+      const phone = phoneOf(world, hasTokensOffline);
+      await goOffline(phone);
+      const published = outcome(phone.room.publish("hello"));
+      const reported = outcome(phone.room.report(1));
+
+      phone.setOnline(true);
+      await phone.signIn(last);
+      await world.pass(200);
+
+      assert.deepEqual(senders(world.server), isSent ? [`${writer}: hello`] : []);
+      assert.equal((await published)?.code === "user_changed", !isSent);
+      assert.equal((await reported)?.code === "user_changed", !isSent);
+      assert.equal(phone.room.messages.length, isSent ? 1 : 0);
+    });
+
+    test(`a stored message is sent only for its author: ${circumstances}`, async (t) => {
+      const world = setup(t);
+      let saved = null;
+      const storage = { getItem: () => saved, setItem: (_, value) => (saved = value), removeItem() {} };
+      const phone = phoneOf(world, hasTokensOffline, { storage });
+      await goOffline(phone);
+      outcome(phone.room.publish("hello"));
+
+      // The app is killed in the background.
+      phone.client.background(true);
+      const savedInBackground = saved;
+      phone.client.close();
+      saved = savedInBackground;
+
+      phone.user = last;
+      phone.setOnline(true);
+      await phone.start();
+      await world.pass(200);
+
+      assert.deepEqual(senders(world.server), isSent ? [`${writer}: hello`] : []);
+    });
+  }
+}
+
+test("a failed line of a user who never connected does not return with the previous user", async (t) => {
+  const world = setup(t);
+  const phone = phoneOf(world, true);
+  await phone.start();
+
+  phone.setOnline(false);
+  outcome(phone.room.publish("from ada", { timeout: 100 }));
+  await phone.signIn("bob");
+  outcome(phone.room.publish("from bob", { timeout: 100 }));
+  await world.pass(200);
+
+  phone.setOnline(true);
+  await phone.signIn("ada");
+  await world.pass(200);
+
+  assert.deepEqual(
+    phone.room.messages.map(({ text, status }) => [text, status]),
+    [["from ada", "failed"]],
+  );
 });
 
-test("what an author writes before connecting is not stored under the previous user", async (t) => {
-  const { server, client, pass } = setup(t);
-  let saved = null;
-  const storage = { getItem: () => saved, setItem: (_, value) => (saved = value), removeItem() {} };
-  const before = client("ada", { storage });
-  const room = before.room("lobby");
-  await settle();
+test("a failed reconnect() leaves the list alone if the new token is the same user's", async (t) => {
+  const world = setup(t);
+  const phone = phoneOf(world, true);
+  await phone.start();
+  await phone.room.publish("hello");
 
-  server.down("ws://test/v1/ws");
-  outcome(room.publish("from ada"));
-  before.reconnect();
-  outcome(room.publish("from bob"));
-  before.background(true);
-  const savedInBackground = saved;
-  before.close();
+  phone.setOnline(false);
+  await phone.signIn("ada");
+  assert.equal(phone.client.state.phase, "waiting");
+  assert.equal(phone.room.messages.length, 1);
 
-  server.up("ws://test/v1/ws");
-  saved = savedInBackground;
-  client("ada", { storage });
-  await pass(500);
-
-  assert.deepEqual(log(server), ["from ada"]);
+  await phone.signIn("bob");
+  assert.equal(phone.room.messages.length, 0);
 });
 
 test("what a reopened page writes without a connection survives the next reload", async (t) => {

@@ -1,11 +1,16 @@
 // Passes a room's publishes to the outbox, and shows each in the list until its outcome is known.
 import { type BarrageError, warn } from "../errors.js";
+import type { Link } from "../link.js";
 import type { Circumstances, Outbox, Publish } from "../publish.js";
 import type { Ack, Draft, PublishOptions } from "../types.js";
 import type { MessageList } from "./list.js";
 
 export class Publisher<T> {
+  /** The authors of the lines that have failed without a connection since the last join, by key. */
+  private readonly offlineAuthors = new Map<string, string | undefined>();
+
   constructor(
+    private readonly link: Link,
     private readonly outbox: Outbox,
     private readonly room: string,
     private readonly list: MessageList<T>,
@@ -22,8 +27,14 @@ export class Publisher<T> {
     for (const publish of this.outbox.shownIn(this.room)) this.show(publish);
   }
 
+  /** Removes the failed lines of other users. The room knows nothing of a user who came and went without a connection. */
+  joined(): void {
+    for (const [key, author] of this.offlineAuthors) if (author && author !== this.link.state.user) this.list.discard(key);
+    this.offlineAuthors.clear();
+  }
+
   private show(publish: Publish): void {
-    const { list } = this;
+    const { link, list } = this;
     const { key, draft } = publish;
     list.pending(key, draft);
     publish.onDelayed = (retryAt) => list.delayed(key, retryAt);
@@ -33,10 +44,10 @@ export class Publisher<T> {
       (error: BarrageError) => {
         const isEmpty = !draft.text && !draft.kind && !draft.data;
         const wasWithdrawn = error.code === "aborted" && error.outcome === "not_sent";
-        // A room that has never been joined sees no change of user, so it does not clear its list.
-        const isPreviousUsers = error.code === "user_changed" && publish.user !== undefined;
-        if (isEmpty || wasWithdrawn || isPreviousUsers) list.discard(key);
+        if (isEmpty || wasWithdrawn || error.code === "user_changed") list.discard(key);
         else list.failed(key, error);
+
+        if (!link.session) this.offlineAuthors.set(key, publish.user ?? link.lastNamedUser);
         if (isEmpty && error.code === "malformed") warn(error); // the list has no entry that would show the error
       },
     );

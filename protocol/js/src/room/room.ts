@@ -76,7 +76,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
       missed: () => this.pager.recheck(),
     });
 
-    this.publisher = new Publisher(connection.outbox, name, this.view.list);
+    this.publisher = new Publisher(connection, connection.outbox, name, this.view.list);
     const received = () => (this.membership.isJoined ? this.receiver?.position.seq : undefined);
     this.pager = new Pager(connection, this.history, this.view, this.recent, received, () => this.state.can.history);
     this.view.hiddenUsers = ignored.hiddenIn(this.state);
@@ -217,7 +217,8 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const since = rewound ? undefined : this.receiver?.position;
     const isFirst = !this.receiver;
 
-    // If the user has changed, the lines that the new one may not see are gone by now.
+    // If the user has changed, the lines that the new one may not see are gone after this.
+    this.publisher.joined();
     this.view.list.lines.reveal();
     if (this.wasConcealed) this.publisher.showPending();
     this.wasConcealed = false;

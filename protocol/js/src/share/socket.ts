@@ -1,5 +1,6 @@
 // A tab's socket on a shared connection. A Web Lock decides which tab owns the connection. When that tab closes or crashes, the
 // browser passes the lock to another.
+import { claimsOf } from "../claims.js";
 import { randomKey } from "../bytes.js";
 import { firstCloseCode } from "../errors.js";
 import type { SocketLike, WebSocketLike } from "../types.js";
@@ -211,11 +212,9 @@ export class SharedSocket implements SocketLike {
 
 /** A token's identity and permissions: all claims except its timestamps and id. */
 function identityOf(token = ""): unknown {
-  try {
-    const [, payload = ""] = token.split(".");
-    const { iat, nbf, exp, jti, ...claims } = JSON.parse(atob(payload.replace(/-/g, "+").replace(/_/g, "/")));
-    return claims;
-  } catch {
-    return token;
-  }
+  const claims = claimsOf(token);
+  if (!claims) return token;
+
+  const { iat, nbf, exp, jti, ...identity } = claims;
+  return identity;
 }
