@@ -25,6 +25,11 @@ import (
 // machine twice, a core machine reads its files twice, and each step must be reported.
 const switchWithin = 4*followCAsEvery + 2*problem.ReportEvery
 
+// giveNewCA is the way forward on a machine that trusts a newer CA, but lacks its key. There is no way back, because the
+// other machines may be switching to that CA.
+const giveNewCA = "run barrage serve replace-ca with the new CA's directory; a replacement cannot be cancelled, " +
+	"so if that CA is lost or wrong, create another, and give it to every core machine"
+
 type replaceCAOptions struct {
 	operator.Options `yaml:",inline"`
 
@@ -79,7 +84,12 @@ func (r caReplacement) begin(ctx context.Context, dir string) error {
 		if err := os.RemoveAll(r.m.keyPath(nextCAKey)); err != nil {
 			return err
 		}
-		return r.Printf(view, "the certificates of this machine are from the CA %s already\nnext: run barrage serve replace-ca --finish on every core machine", view.CA)
+
+		nextStep := "run barrage serve replace-ca --finish on every core machine"
+		if r.current.Superseded() {
+			nextStep = giveNewCA
+		}
+		return r.Printf(view, "the certificates of this machine are from the CA %s already\nnext: %s", view.CA, nextStep)
 	}
 
 	_, separate := machinesLacking(status, access.TrustedCAs, view.CA)
@@ -164,7 +174,7 @@ func (r caReplacement) awaitSwitch(ctx context.Context) (wanted *pki.CA, separat
 		return nil, nil, err
 	}
 	if wanted.Superseded() { // a machine that joins during a replacement gets both certificates, but only the old key
-		return nil, nil, errors.New("this machine has not been given the new CA; run barrage serve replace-ca with its directory here first")
+		return nil, nil, errors.New("this machine has not been given the new CA; " + giveNewCA)
 	}
 
 	for deadline := time.Now().Add(switchWithin); ; {

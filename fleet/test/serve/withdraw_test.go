@@ -190,6 +190,7 @@ func TestReplaceCANeverReturnsToTheOldOne(t *testing.T) {
 	// A machine that joins now trusts both CAs, but has only the old key.
 	newcomer := newHost(t, "newcomer").start("--join", a.run("serve", "invite"))
 	newcomer.fails("has not been given the new CA", "serve", "replace-ca", "--finish")
+	newcomer.prints("a replacement cannot be cancelled", "serve", "replace-ca", oldKeys)
 
 	edge.start()
 	newcomer.run("serve", "replace-ca", newCA)
