@@ -171,6 +171,7 @@ func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.C
 		return x.undoDevSettings(ctx, core, state)
 	case x.newKeys:
 		fmt.Fprintf(x.out, "Warning: %s was empty, so all keys are new. Earlier tokens and secrets of webhooks do not work.\n", x.m.path(keysDir))
+		fmt.Fprintln(x.out, "If you have a copy of the keys, stop the server and put it back before other machines join. Then start, and push your word lists again.")
 	default:
 		if err := x.printKeyAges(); err != nil {
 			return err

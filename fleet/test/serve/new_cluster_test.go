@@ -91,6 +91,7 @@ func TestFirstStartRefusesBesideBackups(t *testing.T) {
 	a.refuses(2, "--restore "+backups)
 	a.start("--restore", backups).prints("kept", "room", "history", "lobby")
 	a.await("all keys are new", a.log)
+	a.await("push your word lists again", a.log)
 }
 
 func TestFirstStartRefusesBesideBackupsInABucket(t *testing.T) {
