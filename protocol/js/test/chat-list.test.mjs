@@ -243,6 +243,46 @@ test("a command's sheet loses a deleted message, and reads a duration with a spa
   assert.equal(chat.shadowRoot.querySelector(".panel select").value, "600000");
 });
 
+test("a command refuses a duration that it would have to guess", async (t) => {
+  const room = serve(t);
+  room.role("ada", "moderator");
+  const chat = await mount();
+  room.publish("spam", "eve");
+  await until(() => textOf(chat, "text") === "spam");
+
+  for (const terms of ["2 weeks", "1 hr", "10 分钟", "600 spam", "1h 30m", "１w", "0"]) {
+    type(chat, `/timeout eve ${terms}`);
+    pressEnter(chat);
+    assert.match(textOf(chat, "notice"), /Use a duration/, terms);
+  }
+
+  for (const [terms, want] of [
+    ["90", ["90000", ""]],
+    ["spam", ["600000", "spam"]],
+    ["2 days 3 strikes", ["172800000", "3 strikes"]],
+    ["１ｈ　广告，刷屏！", ["3600000", "广告，刷屏！"]],
+  ]) {
+    type(chat, `/timeout eve ${terms}`);
+    pressEnter(chat);
+    const fields = chat.shadowRoot.querySelectorAll(".panel option[selected], .panel [maxlength]");
+    const values = [...fields].map(({ value }) => value);
+    assert.deepEqual(values, want, terms);
+  }
+});
+
+test("/slow off ends slow mode", async (t) => {
+  const room = serve(t);
+  room.role("ada", "moderator");
+  room.configure({ slowMode: 30_000 });
+  const chat = await mount();
+
+  type(chat, "/slow Off");
+  pressEnter(chat);
+
+  assert.equal(textOf(chat, "notice"), "");
+  await until(() => chat.shadowRoot.querySelector(".panel select").value === "0");
+});
+
 test("the search for a sanction ignores the case of İ", async (t) => {
   const room = serve(t);
   room.role("ada", "moderator");

@@ -106,7 +106,7 @@ export const chinese: Strings = {
   searchEmotes: "搜索表情",
   noEmotes: "没有找到表情。",
   commands: "未发送。消息以 / 开头时，请输入 //。命令：",
-  badDuration: "请输入时长，如 30 或 2m。",
+  badDuration: "请输入时长，如 30s、10m、2h 或 14d。",
   unknownUser: "最近没有这个用户的消息。",
   whichUser: "选择用户",
 

@@ -53,16 +53,20 @@ export function runCommand(desk: Desk, command: string): Problem {
       return choose(desk, verb, rest, (message, reason) => openSanction(desk, "ban", message, { reason }));
     case "timeout":
       return choose(desk, verb, rest, (message, terms) => {
+        if (!/^\p{Nd}/u.test(terms)) return openSanction(desk, "mute", message, { reason: terms });
+
+        // In "1h 30m", the second part is not meant as the reason.
         const [duration, reason] = splitDuration(terms);
-        return duration || !/^\d/.test(terms)
-          ? openSanction(desk, "mute", message, { for: duration, reason })
-          : strings.badDuration;
+        const [secondDuration] = splitDuration(reason);
+        if (!duration || secondDuration) return strings.badDuration;
+        return openSanction(desk, "mute", message, { for: duration, reason });
       });
     case "clear":
       return hasFeature(desk, "clear") ? openClear(desk) : strings.unsupported;
     case "slow":
     case "slowoff": {
-      const [slowMode, excess] = splitDuration(verb === "slow" ? rest || "30" : "0");
+      const isOff = verb === "slowoff" || fold(rest) === "off";
+      const [slowMode, excess] = splitDuration(isOff ? "0" : rest || "30");
       if (excess) return strings.badDuration;
 
       // The tools show what is in force, which the room's policy may keep higher.
@@ -80,11 +84,19 @@ function splitWord(text: string): [word: string, rest: string] {
   return [word, text.slice(word.length).trim()];
 }
 
-/** Splits off a duration such as "600", "10m", "10 min", "1 hour" or "2d", as milliseconds. */
+/**
+ * Splits off a duration such as "600", "10m", "10 min", "1 hour" or "2d", as milliseconds.
+ *
+ * A number without a unit must stand alone, because the next word may be a unit that is unknown here, as in "2 weeks".
+ */
 function splitDuration(text: string): [duration: number | undefined, rest: string] {
-  const pattern = /^(\d{1,7}) ?((?:s(?:ec(?:ond)?)?|m(?:in(?:ute)?)?|h(?:our)?|d(?:ay)?)s?)?(?:\s+|$)(.*)/i;
-  const [, count, unit = "s", rest = text] = pattern.exec(text.normalize("NFKC")) ?? [];
-  return [count ? Number(count) * (units[fold(unit).charAt(0)] as number) : undefined, rest];
+  // Input methods type full-width characters. Replacing them one for one lets the rest be cut from the text as it was typed.
+  const narrowText = text.replace(/[！-～]/g, (character) => character.normalize("NFKC"));
+  const pattern = /^(\d{1,7})(?:$|\s*(s(?:ec(?:ond)?)?|m(?:in(?:ute)?)?|h(?:our)?|d(?:ay)?)s?(?:\s+|$))/i;
+  const [match, count, unit = "s"] = pattern.exec(narrowText) ?? [];
+  if (!match) return [undefined, text];
+
+  return [Number(count) * (units[fold(unit).charAt(0)] as number), text.slice(match.length)];
 }
 
 /**

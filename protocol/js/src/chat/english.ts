@@ -111,7 +111,7 @@ export const english = {
   searchEmotes: "Search emotes",
   noEmotes: "No emotes found.",
   commands: "Not sent. To begin a message with /, type //. Commands:",
-  badDuration: "Use a duration such as 30 or 2m.",
+  badDuration: "Use a duration such as 30s, 10m, 2h or 14d.",
   unknownUser: "Nobody with that name has written recently.",
   whichUser: "Which user?",
 
