@@ -283,6 +283,27 @@ test("/slow off ends slow mode", async (t) => {
   await until(() => chat.shadowRoot.querySelector(".panel select").value === "0");
 });
 
+test("Enter does not turn a whole name into a longer one", async (t) => {
+  const room = serve(t);
+  room.role("ada", "moderator");
+  const chat = await mount();
+  room.publish("hello", "Al");
+  room.retract(room.publish("spam", "Bob"));
+  for (const name of ["Alan", "Alex", "Alf", "Alice", "Alma", "Bobby"]) room.publish(`I am ${name}`, name);
+  await until(() => textOf(chat, "text").endsWith("Bobby"));
+
+  for (const [typed, want] of [
+    ["@Al", "Ban Al"],
+    ["@al", "Ban Al"],
+    ["@Bob", "Ban Bob"],
+    ["@Bobb", "Ban Bobby"],
+  ]) {
+    type(chat, `/ban ${typed}`);
+    for (let i = 0; i < 2; i++) pressEnter(chat);
+    assert.equal(parts(chat, "panel")[0].getAttribute("aria-label"), want, typed);
+  }
+});
+
 test("the search for a sanction ignores the case of İ", async (t) => {
   const room = serve(t);
   room.role("ada", "moderator");

@@ -75,12 +75,16 @@ export class Suggestions {
     return ["ArrowDown", "ArrowUp", "Enter", "Tab", "Escape"].includes(key);
   }
 
-  /** The most recent authors come first. */
+  /** A name that is typed in full comes first, and then the most recent authors. */
   private namesWith(prefix: string): string[] {
     const { context } = this;
-    const names = new Set<string>();
-    for (const message of [...peopleOf(context.room).latest.values()].reverse()) {
-      if (names.size === maxSuggestions) break;
+    const messages = [...peopleOf(context.room).latest.values()].reverse();
+
+    // Enter takes the first name. It must not turn Bob into Bobby, even if Bob's message is old, hidden or deleted.
+    const names = new Set(messages.map(({ name }) => name).filter((name) => name && fold(name) === prefix));
+
+    for (const message of messages) {
+      if (names.size >= maxSuggestions) break;
 
       const isOther = message.sender !== context.room.state.user;
       if (isOther && !message.gone && fold(message.name).startsWith(prefix) && isShown(context, message)) names.add(message.name);
