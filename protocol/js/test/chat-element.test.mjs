@@ -396,6 +396,35 @@ for (const [name, action, earlier, want] of [
   });
 }
 
+test("Undo keeps what a colleague has given since", async (t) => {
+  const server = serve(t);
+  const { lobby, chat } = await moderate(server);
+  const client = createClient({ endpoints: endpoint, token: "max" });
+  t.after(() => client.close());
+  lobby.role("max", "moderator");
+  const asMax = client.room("lobby");
+
+  buttonOf(chat, "1 min").click();
+  await until(() => buttonOf(chat, "Undo"));
+  await asMax.moderate({ action: "mute", user: "eve", reason: "threats", for: 3_600_000 });
+  buttonOf(chat, "Undo").click();
+  await until(() => textOf(chat, "notice").includes("Somebody else"));
+
+  const reasons = await Array.fromAsync(asMax.sanctions(), ({ reason }) => reason);
+  assert.deepEqual(reasons, ["threats"]);
+});
+
+test("a moderator who loses the role during a sanction is told that it was not given", async (t) => {
+  const server = serve(t);
+  const { lobby, chat } = await moderate(server);
+
+  lobby.role("ada", "member");
+  buttonOf(chat, "1 min").click();
+  await until(() => textOf(chat, "notice").includes("not allowed"));
+
+  assert.deepEqual(sent(server, "moderate"), []);
+});
+
 test("a ban does not depend on reading the earlier one, but then offers only to lift it", async (t) => {
   const server = serve(t);
   const { chat } = await moderate(server);

@@ -31,7 +31,7 @@ async function sanction(desk: Desk, action: Action, message: MessageCopy, terms:
   // The new sanction replaces an earlier one, which may be a colleague's. Undoing it must not lift both.
   const moderator = room.state.user;
   const earlier = await findSanction(room, user, action);
-  if (room.state.user !== moderator || !room.state.can.moderate) return;
+  if (!stillModerates(desk, moderator)) return;
 
   // Without a known name, the id must not replace the name that an earlier sanction has.
   const person = name === user ? { user } : { user, name };
@@ -46,8 +46,25 @@ async function sanction(desk: Desk, action: Action, message: MessageCopy, terms:
 
   // The end of a timeout tells how far the server's clock is ahead of this device's.
   const clockOffset = until ? until - length - Date.now() : 0;
-  const undo = () => (earlier ? restore(desk, earlier, Date.now() + clockOffset) : lift(desk, action, user));
+  const undo = async () => {
+    // In a raid, several moderators act on the same user within seconds.
+    const current = await findSanction(room, user, action);
+    if (!stillModerates(desk, moderator)) return;
+
+    const isReplaced = typeof current === "object" && current.by !== moderator;
+    if (isReplaced) return notice.inform(fill(strings.replacedSince, values));
+    await (earlier ? restore(desk, earlier, Date.now() + clockOffset) : lift(desk, action, user));
+  };
   notice.inform(fill(outcome, values), undo);
+}
+
+/** Checks, after a wait, that the moderator may still act. If not, it says so, unless another user has signed in. */
+function stillModerates({ room, strings, notice }: Desk, moderator: string | undefined): boolean {
+  const { user, can } = room.state;
+  if (user === moderator && can.moderate) return true;
+
+  if (!user || user === moderator) notice.complain(strings.forbidden);
+  return false;
 }
 
 async function findSanction(room: Room, user: string, action: Action): Promise<UserSanction | undefined | "unknown"> {
