@@ -88,6 +88,8 @@ func TestBlame(t *testing.T) {
 
 func TestPartThatIsNotReadyPausesItsWave(t *testing.T) {
 	soaked := []Moved{waveMovedAt(0, -time.Hour)}
+	repaired := []Moved{waveMovedAt(0, -time.Hour)}
+	repaired[0].FailingBefore = []string{"eu-1"}
 
 	for name, c := range map[string]struct {
 		moved         []Moved
@@ -97,6 +99,8 @@ func TestPartThatIsNotReadyPausesItsWave(t *testing.T) {
 		"the first wave, which may repair it": {failed: true},
 		"the first wave, during a check":      {want: recheckWithin},
 		"a later wave":                        {moved: soaked, failed: true, want: plan.Timeout},
+		"a later wave of a repair":            {moved: repaired, failed: true},
+		"a repair, during a check":            {moved: repaired, want: recheckWithin},
 		"a return":                            {moved: soaked, failed: true, hurry: true},
 	} {
 		p := plan

@@ -41,6 +41,13 @@ func (p Plan) unmoved(wave int, moved []Moved) []string {
 	})
 }
 
+// mayRepair reports whether the next wave may repair a failing part. That is so for a first wave, for a return, and for
+// a change that has repaired a cluster already. The moved waves must be healthy.
+func (p Plan) mayRepair(moved []Moved) bool {
+	hasRepaired := slices.ContainsFunc(moved, func(m Moved) bool { return len(m.FailingBefore) > 0 })
+	return len(moved) == 0 || p.Hurry || hasRepaired
+}
+
 // Moved is a commit that has moved a wave, or a part of it.
 type Moved struct {
 	Wave     int
@@ -235,9 +242,9 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 			}
 		}
 
-		// A first wave may be the repair of a part that fails. For the others there is time to wait for it.
+		// There is time to wait for a part that fails, unless the wave may be its repair.
 		hold := p.Timeout
-		if len(moved) == 0 || p.Hurry {
+		if p.mayRepair(moved) {
 			hold = 0
 		}
 		if part := o.unreadyPart(); part != nil && (!o.isFailing(now) || now.Sub(o.UnreadySince) < hold) {
