@@ -14,7 +14,7 @@ type rollbackFlags struct {
 	Plan      planFlags     `yaml:",inline"`
 	Quorum    quorumFlags   `yaml:",inline"`
 	Every     time.Duration `yaml:"every" help:"time between two checks of the clusters"`
-	Unchecked bool          `yaml:"unchecked" help:"do not check first whether the previous version can read the data of the core nodes, and keeps their addresses; if no cluster can be read, restore all files at once"`
+	Unchecked bool          `yaml:"unchecked" help:"do not check first whether the previous version can read the data of the core nodes, and keeps their addresses; also undo a revert that is under way; if no cluster can be read, restore all files at once"`
 }
 
 func (o *rollbackFlags) Validate() error { return checkEvery(o.Every) }

@@ -114,13 +114,22 @@ func (s *simulation) wantNoWave(subjects string) {
 // rollBackByHand runs barrage fleet rollback.
 func (s *simulation) rollBackByHand() {
 	s.Helper()
+	s.check(s.tryRollback(Rollback{}))
+}
+
+// tryRollback is rollBackByHand with flags, and returns the command's error.
+func (s *simulation) tryRollback(back Rollback) error {
+	s.Helper()
 	f, err := spec.Parse(rollout.FleetFile, s.fleetFile(s.wanted()))
 	s.check(err)
-	back := &Rollback{Access: s.access(), Progressf: func(string, ...any) {}}
+	back.Access = s.access()
+	back.Progressf = func(string, ...any) {}
+	back.Warnf = back.Progressf
+
 	s.whileCommandRuns = true
 	_, err = back.Run(s.Context(), s.openRepo(), f, "it garbles emoji")
 	s.whileCommandRuns = false
-	s.check(err)
+	return err
 }
 
 func TestWavesWithoutChangesAreSkipped(t *testing.T) {
@@ -367,6 +376,44 @@ func TestReturnCanBeRolledBackByHand(t *testing.T) {
 		s.goBack(firstDraft())
 
 		s.rollBackByHand()
+		s.rest()
+		s.wantEverywhere(d.service)
+	})
+}
+
+func TestRollbackDoesNotUndoRunningRevert(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.image = s.newImage("")
+		s.roll(d)
+		s.merge(firstDraft())
+		s.until("wave 1: eu-1: moved")
+
+		err := s.tryRollback(Rollback{})
+		s.wantText(fmt.Sprint(err), "a revert of the last rollout (1.0.1) is at wave 1 of 3")
+		s.rest()
+		s.wantEverywhere(firstDraft().service)
+
+		// The revert of that revert goes forward, so a rollback is what the operator expects.
+		d.attempt++
+		s.merge(d)
+		s.until("wave 1: eu-1: moved")
+		s.rollBackByHand()
+		s.rest()
+		s.wantEverywhere(firstDraft().service)
+	})
+}
+
+func TestUncheckedRollbackUndoesRunningRevert(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		d.origin = 1
+		s.roll(d)
+		s.merge(firstDraft())
+		s.until("wave 1: eu-1: moved")
+		s.wantText(fmt.Sprint(s.tryRollback(Rollback{})), "pass --unchecked")
+
+		s.check(s.tryRollback(Rollback{Unchecked: true}))
 		s.rest()
 		s.wantEverywhere(d.service)
 	})

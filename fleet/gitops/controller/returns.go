@@ -69,6 +69,24 @@ func undoneWithin(repo *rollout.Repo, base string, f *spec.Fleet, steps int) (at
 	}
 }
 
+// revertedBy returns the rollout that a return undoes. It is nil for other rollouts, and for the revert of a revert,
+// which goes forward again.
+func revertedBy(repo *rollout.Repo, rec *rollout.Record) (*rollout.Record, error) {
+	to := parseEarlier(repo.Describing(rec))
+	if to == nil {
+		return nil, nil
+	}
+	undone, err := undoneBy(repo, rec.Base, to)
+	if undone.Record == nil {
+		return nil, err
+	}
+
+	if earlier, err := revertedBy(repo, undone.Record); earlier != nil || err != nil {
+		return nil, err
+	}
+	return undone.Record, nil
+}
+
 // revertsImage reports whether a rollout is a return that speaks against the image which it leaves. The repair of such a
 // return does not: it only gives the newer image another try.
 func revertsImage(repo *rollout.Repo, rec *rollout.Record) (bool, error) {

@@ -18,7 +18,8 @@ type Rollback struct {
 	Access
 	Every        time.Duration // between two steps
 	IgnoreQuorum bool
-	// Unchecked skips the checks of the core nodes' level and addresses. If no cluster can be read, it restores all files at once.
+	// Unchecked skips the checks of the core nodes' level and addresses, and for a running revert. If no cluster can
+	// be read, it restores all files at once.
 	Unchecked bool
 
 	Logf      func(format string, args ...any) // the steps that undo a reshaping
@@ -52,6 +53,12 @@ func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 	}
 	if err := checkNotMoved(repo, newest); err != nil {
 		return nil, err
+	}
+
+	if !b.Unchecked {
+		if err := checkNotReverting(repo, newest); err != nil {
+			return nil, err
+		}
 	}
 
 	reshaped, err := b.reshapeBack(ctx, repo, newest, why)
@@ -92,6 +99,21 @@ func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
 		return fmt.Errorf("%s was rolled out before the fleet moved to this branch, so its files cannot be restored; describe the earlier version, and roll that out", rec.Title)
 	}
 	return nil
+}
+
+// checkNotReverting refuses to undo a revert whose waves are under way. An operator who finds those too slow expects
+// a rollback to hurry them. It would do the opposite, and bar the older image.
+func checkNotReverting(repo *rollout.Repo, rec *rollout.Record) error {
+	if !rec.UnderWay() || rec.Reverting != "" || rec.Reshapes {
+		return nil
+	}
+
+	reverted, err := revertedBy(repo, rec)
+	if reverted == nil {
+		return err
+	}
+	return fmt.Errorf("a revert of the last rollout (%s) is at wave %d of %d, and a rollback would undo that revert; "+
+		"let the revert finish (barrage fleet status), or pass --unchecked if the revert itself does harm", reverted.Title, len(rec.WaveTimes()), rec.Waves)
 }
 
 // restore runs a rollback until it ends. It acts on the clusters that the repository has files for,
