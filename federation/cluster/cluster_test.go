@@ -334,3 +334,32 @@ func TestInvokeDoesNotRetryADeletion(t *testing.T) {
 		t.Errorf("got %s, want %s", got, codes.Aborted)
 	}
 }
+
+func TestNewWatcherPrefersTheSourceOfARehearsal(t *testing.T) {
+	for name, c := range map[string]struct {
+		otherCluster string // of the second node in the configuration
+		otherStopped bool
+		want         string
+	}{
+		"the source runs":        {otherCluster: "A", want: "A"},
+		"the source has stopped": {otherCluster: "A", otherStopped: true, want: "B"},
+		"an unrelated cluster":   {otherCluster: "C", want: "B"},
+	} {
+		rehearsal := &node{
+			state:  &rpc.ControlState{Cluster: "B", RenewedFrom: []string{"A"}},
+			others: []*rpc.NodeStatus{{RestoredOver: []string{"source:7000"}}},
+		}
+		other := &node{state: &rpc.ControlState{Cluster: c.otherCluster}}
+		w := cluster.NewWatcher(start(t, rehearsal, other), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+		if c.otherStopped {
+			other.set(func() { other.fails = status.Error(codes.Unavailable, "stopped") })
+		}
+
+		// The second reading shows that the process stays with its choice.
+		for range 2 {
+			if s := w.Refresh(t.Context()); s.Err != nil || s.State.GetCluster() != c.want {
+				t.Errorf("%s: got the cluster %q and the error %v, want %q", name, s.State.GetCluster(), s.Err, c.want)
+			}
+		}
+	}
+}

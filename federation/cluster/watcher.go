@@ -120,6 +120,7 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	response, err := w.core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	response = w.nodes.preferSource(ctx, response)
 	if state := response.GetState(); state.GetCluster() != "" {
 		// Check the cluster's id here, because core nodes of older releases also answer calls meant for another cluster.
 		if err = w.nodes.pin.Accept(state.GetCluster(), state.GetRenewedFrom()); err != nil {
