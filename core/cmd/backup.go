@@ -29,7 +29,7 @@ type backupOptions struct {
 	EncryptTo []string `yaml:"encrypt_to" machine:"backup.encrypt_to" unless:"unencrypted" value:"KEY,KEY" help:"encrypt with age to these public keys; empty: this machine's backup.encrypt_to"`
 	Keep      int      `yaml:"keep" help:"in a folder or a bucket, keep only this many backups of the same content; 0: all"`
 
-	Unencrypted  bool `yaml:"unencrypted" help:"do not encrypt, although this machine has backup.encrypt_to"`
+	Unencrypted  bool `yaml:"unencrypted" help:"do not encrypt, although this machine has backup.encrypt_to, or the previous backup is encrypted"`
 	SharedTarget bool `yaml:"shared_target" help:"full backups go to this target too: fail if --only settings would replace one"`
 
 	Outbound outbound.Flags `yaml:"outbound"`
@@ -54,7 +54,7 @@ func (o *backupOptions) Validate() error {
 }
 
 func (o *backupOptions) target(c *cli.Call) (t location.Target, err error) {
-	t = location.Target{Name: o.Out, Stdout: c.Out, Keep: o.Keep}
+	t = location.Target{Name: o.Out, Stdout: c.Out, Keep: o.Keep, Unencrypted: o.Unencrypted}
 	if t.Recipients, err = location.ParseRecipients(o.EncryptTo); err != nil {
 		return t, fmt.Errorf("--encrypt-to: %w", err)
 	}

@@ -38,7 +38,7 @@ func (b backupSchedule) take(ctx context.Context, others peers, log *slog.Logger
 	}
 
 	var warnings strings.Builder
-	result, err := c.store(ctx, b.operator(), b.cfg.Outbound, &warnings)
+	result, err := c.store(ctx, b.operator(), b.cfg.Outbound, others.mixesOnPurpose(b.peers.own), &warnings)
 	if err != nil {
 		return false, fmt.Errorf("the backup to %s failed: %w", c.To, err)
 	}
@@ -56,8 +56,8 @@ func (b backupSchedule) take(ctx context.Context, others peers, log *slog.Logger
 	return true, errors.Join(err, inSection("the backup is complete, but its time could not be saved", b.saveResult(result.Time, err)))
 }
 
-// store takes one backup from a core node.
-func (c BackupConfig) store(ctx context.Context, node operator.Options, egress outbound.Config, warnings io.Writer) (*job.Stored, error) {
+// store takes one backup from a core node. unencrypted is as in location.Target.
+func (c BackupConfig) store(ctx context.Context, node operator.Options, egress outbound.Config, unencrypted bool, warnings io.Writer) (*job.Stored, error) {
 	recipients, err := location.ParseRecipients(c.EncryptTo)
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (c BackupConfig) store(ctx context.Context, node operator.Options, egress o
 		return nil, err
 	}
 
-	target := location.Target{Name: c.target(), Keep: c.Keep, Recipients: recipients, Network: network}
+	target := location.Target{Name: c.target(), Keep: c.Keep, Recipients: recipients, Unencrypted: unencrypted, Network: network}
 	if err := target.Check(); err != nil {
 		return nil, err
 	}

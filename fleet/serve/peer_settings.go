@@ -107,6 +107,16 @@ func (ps peers) checkStore(own access.Set) error {
 	return nil
 }
 
+// mixesOnPurpose reports whether another machine encrypts its backups, and differs_in allows this one not to.
+func (ps peers) mixesOnPurpose(own access.Set) bool {
+	for _, p := range ps {
+		if len(own[encryptToKey]) == 0 && len(p.Settings[encryptToKey]) > 0 && p.differing(own, encryptToKey) == "" {
+			return true
+		}
+	}
+	return false
+}
+
 // recipients returns the keys that a backup by hand is encrypted to: those of this machine, or else those that it lacks.
 func (ps peers) recipients(own access.Set) []string {
 	for _, name := range slices.Sorted(maps.Keys(ps)) {

@@ -64,6 +64,29 @@ func TestNothingIrreversibleWhileMachinesDiffer(t *testing.T) {
 	}
 }
 
+func TestReadableBackupsBesideEncryptedOnesNeedDiffersIn(t *testing.T) {
+	const plain = "--backup-to /backups"
+	const encrypted = plain + " --backup-encrypt-to " + recipient
+	const onPurpose = " --differs-in backup.encrypt_to"
+
+	for _, tc := range []struct {
+		own, other string
+		want       bool
+	}{
+		{plain, plain, false},
+		{plain, encrypted, false},
+		{plain + onPurpose, encrypted, true},
+		{plain, encrypted + onPurpose, true},
+	} {
+		own := settingsOf(t, tc.own)
+		others := peers{}.update(statusOf(own, settingsOf(t, tc.other)), "a")
+
+		if got := others.mixesOnPurpose(own); got != tc.want {
+			t.Errorf("%q beside %q: got %t, want %t", tc.own, tc.other, got, tc.want)
+		}
+	}
+}
+
 func TestOlderMachineStopsOnlyPruning(t *testing.T) {
 	own := settingsOf(t, "--backup-to /backups")
 

@@ -2,9 +2,11 @@ package location
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -17,6 +19,8 @@ const (
 	// ageChunk is the size of the parts that age authenticates.
 	ageChunk = 64 << 10
 )
+
+var errEncrypted = errors.New("this backup is encrypted: name the file with its secret key in --identity (barrage serve: --restore-identity)")
 
 // Recipients are the public keys that a backup is encrypted to. Without any, it is not encrypted.
 type Recipients []age.Recipient
@@ -50,6 +54,32 @@ func (r Recipients) encrypting(write func(io.Writer) error) func(io.Writer) erro
 	}
 }
 
+// checkEncryption refuses a readable backup if the one before it is encrypted, because the job has then probably lost its
+// key by mistake. Only the newest backup counts, so an operator has to confirm the end of encryption only once.
+func (t Target) checkEncryption(ctx context.Context, l *Listing, h backup.Header) error {
+	if len(t.Recipients) > 0 || t.Unencrypted {
+		return nil
+	}
+
+	// A restored cluster has no backups of its own at first, and continues those of its latest ancestor.
+	var earlier []Entry
+	for _, cluster := range slices.Backward(append(slices.Clone(h.RenewedFrom), h.Cluster)) {
+		earlier = append(earlier, l.Backups(cluster)...)
+	}
+	if len(earlier) == 0 {
+		return nil
+	}
+
+	// A backup that cannot be downloaded proves nothing. Credentials may allow only writing.
+	err := l.Peek(ctx, earlier[0].Name, nil, func(io.Reader) error { return nil })
+	t.Progress()
+	if !errors.Is(err, errEncrypted) {
+		return nil
+	}
+	return fmt.Errorf("nothing was stored: %s is encrypted, and this backup would be readable. Set the public key with --encrypt-to or backup.encrypt_to. "+
+		"To stop encrypting, use another location, or store one backup here with barrage core backup --unencrypted", l.Path(earlier[0].Name))
+}
+
 // Identities are the secret keys with which backups are decrypted.
 type Identities []age.Identity
 
@@ -69,7 +99,7 @@ func (ids Identities) decryptIfNeeded(file io.Reader) (io.Reader, error) {
 	}
 
 	if len(ids) == 0 {
-		return nil, errors.New("this backup is encrypted: name the file with its secret key in --identity (barrage serve: --restore-identity)")
+		return nil, errEncrypted
 	}
 	r, err := age.Decrypt(from, ids...)
 	if _, none := errors.AsType[*age.NoIdentityMatchError](err); none {

@@ -151,3 +151,38 @@ func TestPipeCarriesSeveralBackupsAsArchive(t *testing.T) {
 		t.Error("an empty pipe is accepted")
 	}
 }
+
+func TestReadableBackupDoesNotFollowAnEncryptedOne(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	folder := t.TempDir()
+
+	// The steps share the folder, and each is a day after the one before.
+	for day, step := range []struct {
+		name        string
+		header      backup.Header
+		target      location.Target
+		wantRefusal bool
+	}{
+		{name: "the first backup", header: backup.Header{Cluster: "A", Content: backup.All}},
+		{name: "encryption begins", header: backup.Header{Cluster: "A", Content: backup.All}, target: location.Target{Recipients: location.Recipients{key.Recipient()}}},
+		{name: "the key is forgotten", header: backup.Header{Cluster: "A", Content: backup.All}, wantRefusal: true},
+		{name: "the other job lacks the key", header: backup.Header{Cluster: "A", Content: backup.Settings}, wantRefusal: true},
+		{name: "after a restore", header: backup.Header{Cluster: "B", RenewedFrom: []string{"A"}, Content: backup.All}, wantRefusal: true},
+		{name: "an unrelated cluster", header: backup.Header{Cluster: "C", Content: backup.All}},
+		{name: "encryption ends on purpose", header: backup.Header{Cluster: "B", RenewedFrom: []string{"A"}, Content: backup.All}, target: location.Target{Unencrypted: true}},
+		{name: "the schedule goes on", header: backup.Header{Cluster: "B", RenewedFrom: []string{"A"}, Content: backup.All}},
+	} {
+		step.target.Name = folder
+		step.target.Progress = func() {}
+		step.header.Time = time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
+
+		_, err := step.target.Store(t.Context(), step.header, text("secret", nil))
+
+		if refused := err != nil; refused != step.wantRefusal {
+			t.Errorf("%s: got the error %v, want a refusal: %t", step.name, err, step.wantRefusal)
+		}
+	}
+}

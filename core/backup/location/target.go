@@ -34,6 +34,8 @@ type Target struct {
 	Keep       int // backups in a folder or a bucket; 0: all
 	Recipients Recipients
 	Network    *outbound.Network // for a bucket or a URL; may be nil
+	// Unencrypted allows a readable backup to follow an encrypted one.
+	Unencrypted bool
 	// Progress is called whenever the target has accepted something.
 	Progress func()
 	// Warn, if set, is told of backups that Keep cannot deal with.
@@ -116,6 +118,10 @@ func (t Target) storeInDirectory(ctx context.Context, h backup.Header, write fun
 		if l, err = t.List(ctx); err != nil {
 			return "", err
 		}
+	}
+
+	if err := t.checkEncryption(ctx, l, h); err != nil {
+		return "", err
 	}
 
 	// The mark comes first, so that a job that is killed leaves no backup without one.
