@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/protocol/ops/preflight"
 )
 
 // BackupConfig schedules backups.
@@ -36,6 +37,14 @@ func (c BackupConfig) Validate() error {
 		return errors.New("to: use a folder, or s3://BUCKET/PREFIX/")
 	}
 	return nil
+}
+
+// checkFolder returns an error if backups go to a folder that this user cannot write to.
+func (c BackupConfig) checkFolder() error {
+	if location.IsBucket(c.To) {
+		return nil
+	}
+	return preflight.WritableDir(c.To)
 }
 
 func (c BackupConfig) target() string { return strings.TrimSuffix(c.To, "/") + "/" }

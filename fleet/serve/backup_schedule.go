@@ -44,6 +44,7 @@ func (b backupSchedule) run(ctx context.Context, problem *lastError, log *slog.L
 	problem.set(b.savedProblem(), log)
 
 	var planning lastError // only for the log, because status has the cause, such as a lost quorum
+	folderFailed := false  // since this machine last stored a backup
 	plan := func() backupPlan {
 		next, err := b.plan(ctx)
 		if ctx.Err() == nil {
@@ -51,6 +52,12 @@ func (b backupSchedule) run(ctx context.Context, problem *lastError, log *slog.L
 		}
 		if err != nil {
 			return backupPlan{untilDue: replanAfter}
+		}
+
+		// An unusable folder makes a backup due until one succeeds. So status shows the failure now, and ends it after the repair.
+		folderFailed = folderFailed || b.cfg.Backup.checkFolder() != nil
+		if folderFailed {
+			return backupPlan{}
 		}
 
 		if next.isCovered {
@@ -63,6 +70,9 @@ func (b backupSchedule) run(ctx context.Context, problem *lastError, log *slog.L
 		stored, err := b.take(ctx, others, log)
 		if ctx.Err() == nil {
 			problem.set(err, log)
+		}
+		if stored {
+			folderFailed = false
 		}
 		return stored
 	})

@@ -60,7 +60,7 @@ func (p parts) warnings() (warnings []string) {
 
 	// These are only warnings, because a problem with backups must not stop the chat.
 	if folder := p.cfg.Backup.To; folder != "" && p.m.Role == pki.Core && !location.IsBucket(folder) {
-		if err := preflight.WritableDir(folder); err != nil {
+		if err := p.cfg.Backup.checkFolder(); err != nil {
 			warnings = append(warnings, "backups will fail: "+err.Error())
 		}
 		if strings.HasPrefix(absolute(folder)+"/", absolute(p.m.dir)+"/") {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/addressbook"
@@ -53,6 +54,39 @@ func returnToOwner(dir string) error {
 		}
 		return err
 	})
+}
+
+// returnBackupsToOwner is returnToOwner for the backups in a folder, so that the service's user can rehearse and restore them.
+// It changes nothing unless that user owns both the data directory and the folder.
+func returnBackupsToOwner(dir, folder string) error {
+	var owner, folderOwner syscall.Stat_t
+	if err := syscall.Stat(dir, &owner); err != nil || os.Geteuid() != 0 || owner.Uid == 0 {
+		return err
+	}
+	isOwnFolder := syscall.Stat(folder, &folderOwner) == nil && folderOwner.Uid == owner.Uid
+	if !isOwnFolder {
+		return nil
+	}
+
+	root, err := os.OpenRoot(folder)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	entries, err := fs.ReadDir(root.FS(), ".")
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if !location.IsBackupName(entry.Name()) {
+			continue
+		}
+		if err := root.Lchown(entry.Name(), int(owner.Uid), int(owner.Gid)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // suggestChown adds a remedy to an error about a file in the data directory. A server that ran as root and was killed

@@ -171,6 +171,9 @@ func (s *server) returnFiles() {
 	if err := returnToOwner(s.m.dir); err != nil {
 		s.log.Warn("cannot give the files to the owner of the data directory; run chown -R before that user starts the server", "data", s.m.dir, "error", err)
 	}
+	if err := returnBackupsToOwner(s.m.dir, s.cfg.Backup.To); err != nil {
+		s.log.Warn("cannot give the backups to the owner of their folder", "to", s.cfg.Backup.To, "error", err)
+	}
 }
 
 // start starts the parts. It does not wait for other machines, because viewers can read without a quorum.

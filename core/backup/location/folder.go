@@ -39,6 +39,9 @@ func seriesOf(name string) string {
 	return ""
 }
 
+// IsBackupName reports whether a file has a name that a backup gets in a folder.
+func IsBackupName(name string) bool { return backupName.MatchString(name) }
+
 // A folder is a directory on this machine.
 type folder string
 

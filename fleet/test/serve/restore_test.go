@@ -123,7 +123,9 @@ func TestRootLeavesFilesToTheOwner(t *testing.T) {
 	if err := os.WriteFile(unrelated, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a.start("--restore", backup, "--backup-to", t.TempDir()).await("stored a backup", a.log)
+	folder := t.TempDir()
+	succeed(t, os.Chown(folder, service, service))
+	a.start("--restore", backup, "--backup-to", folder).await("stored a backup", a.log)
 
 	edge := newHost(t, "edge")
 	succeed(t, os.Mkdir(edge.dir, 0o700))
@@ -145,6 +147,30 @@ func TestRootLeavesFilesToTheOwner(t *testing.T) {
 			return nil
 		}))
 	}
+
+	for _, file := range backupsIn(t, folder) {
+		info, err := os.Stat(file)
+		succeed(t, err)
+		if uid := info.Sys().(*syscall.Stat_t).Uid; uid != service {
+			t.Errorf("%s belongs to user %d, want %d", file, uid, service)
+		}
+	}
+}
+
+func TestUnusableBackupFolderIsAProblemBeforeTheNextBackup(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	folder := filepath.Join(t.TempDir(), "backups")
+	a := newHost(t, "a", "--backup-to", folder).start()
+	a.await("stored a backup", a.log)
+	a.Stop(rig.Timeout)
+
+	// Unlike permissions, a file in the folder's place stops root too.
+	succeed(t, os.RemoveAll(folder))
+	succeed(t, os.WriteFile(folder, nil, 0o600))
+	a.start()
+
+	a.prints("the backup to "+folder+" failed", "status")
 }
 
 func TestFinishedRestoreCanBeRepeated(t *testing.T) {
