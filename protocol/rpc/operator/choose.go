@@ -34,7 +34,7 @@ func HasLeader(node *rpc.NodeStatus) bool { return controlReplica(node).GetLeade
 // but its state may be outdated, and it cannot make changes.
 func LacksLeader(node *rpc.NodeStatus) bool { return controlReplica(node) != nil && !HasLeader(node) }
 
-// Connect is Dial, but leaves a node without a leader for another one in the list that has one.
+// Connect is Dial, but leaves a node without a leader for another one in the list that has one. If there is none, it warns.
 func (o Options) Connect(ctx context.Context, log io.Writer) (*grpc.ClientConn, error) {
 	conn, err := o.Dial(log)
 	if err != nil {
@@ -56,11 +56,13 @@ func (o Options) Connect(ctx context.Context, log io.Writer) (*grpc.ClientConn, 
 		return better, nil
 	}
 
-	// Without a quorum, no other node would do better. But a node that has stopped may be the only one that has.
+	// The node cannot tell whether the others have gone on without it.
+	condition := "has no contact with a leader"
 	if controlReplica(node).GetState() == "stopped" {
-		_, _ = fmt.Fprintf(log, "warning: core node %s has stopped voting, so it cannot make changes, and what it shows may be outdated; name another one with --server\n",
-			Printable(node.GetNode().GetId()))
+		condition = "has stopped voting, so it cannot make changes"
 	}
+	_, _ = fmt.Fprintf(log, "warning: core node %s %s, and what it shows may be outdated; name another one with --server\n",
+		Printable(node.GetNode().GetId()), condition)
 	return conn, nil
 }
 

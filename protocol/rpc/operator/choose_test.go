@@ -34,7 +34,8 @@ func TestCallAvoidsNodeWithoutLeader(t *testing.T) {
 	}{
 		"full disk":     {nodes: []rpc.OperatorServer{stopped, isolated, follower}, want: "follower"},
 		"partition":     {nodes: []rpc.OperatorServer{isolated, follower}, want: "follower"},
-		"no quorum":     {nodes: []rpc.OperatorServer{isolated, isolated}, want: "isolated"},
+		"no quorum":     {nodes: []rpc.OperatorServer{isolated, isolated}, want: "isolated", warns: true},
+		"cut off":       {nodes: []rpc.OperatorServer{isolated}, want: "isolated", warns: true},
 		"no other node": {nodes: []rpc.OperatorServer{stopped}, want: "stopped", warns: true},
 	} {
 		t.Run(name, func(t *testing.T) {
