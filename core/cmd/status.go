@@ -57,13 +57,7 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
 
-	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS\tSURVIVES")
-	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\t%s\n", survey.ShardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
-			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms(),
-			orNone(rpc.VotersSurvive(st.GetState(), s.GetVoters())))
-	}
-
+	printShards(w, st)
 	printReplicas(w, st.GetNodes())
 
 	// A shard has no state if none of the responding nodes has its data. Add a row that says so.
@@ -77,6 +71,23 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 		section(w, st)
 	}
 	return w.Flush()
+}
+
+// printShards lists the members and the size of each shard.
+func printShards(w io.Writer, st *rpc.ClusterStatusResponse) {
+	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS\tSURVIVES")
+	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		term := fmt.Sprint(s.GetTerm())
+		rooms := fmt.Sprint(s.GetRooms())
+		if s.GetState() == "" { // no responding node has its data, which must not look like an empty shard
+			term = "-"
+			rooms = "unknown"
+		}
+
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", survey.ShardName(s.GetShard()), orNone(s.GetLeader()), term,
+			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), rooms,
+			orNone(rpc.VotersSurvive(st.GetState(), s.GetVoters())))
+	}
 }
 
 // printReplicas lists how far each replica is. Without a leader, the end of each log shows which data directory has

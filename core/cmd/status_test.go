@@ -67,3 +67,18 @@ func TestVotesDuringAMove(t *testing.T) {
 	st.State.Layout = &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 1, Voters: eu}, {Shard: 2, Voters: []string{"ap1", "ap2", "eu3"}}}}
 	check("yes yes later yes later spare no")
 }
+
+func TestRoomsOfALostShardAreUnknown(t *testing.T) {
+	state := &rpc.ControlState{Placements: []*rpc.Placement{{Shards: []uint32{1, 2}}}}
+	nodes := []*rpc.NodeStatus{{Shards: []*rpc.ShardStatus{{Shard: 1, State: "leader", Leader: "c1", Term: 3}}}}
+
+	var out strings.Builder
+	printShards(&out, &rpc.ClusterStatusResponse{State: state, Nodes: nodes})
+
+	got := strings.ReplaceAll(out.String(), "\t", "|")
+	for _, want := range []string{"\n1|c1|3|-|-|0|", "\n2|-|-|-|-|unknown|"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s\nwant a row that begins with %s", got, want)
+		}
+	}
+}
