@@ -109,6 +109,9 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 		l.addEdges(st)
 		l.addAccessSettings(st)
 		l.addMachines(st.GetState())
+		if drill == nil { // otherwise it may have disconnected the edges
+			l.addRegionsWithoutEdges(st)
+		}
 		l.addFederation(st, now)
 		l.addGoneWebhooks(st.GetState())
 		l.addSanctions(st.GetState(), now)
@@ -280,6 +283,20 @@ func (l *list) addMachines(state *rpc.ControlState) {
 
 		if !m.GetCore() && m.GetRemovedMs() == 0 && !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool { return e.GetName() == m.GetName() }) {
 			l.add("", "edge "+m.GetName(), ProcessesMissing.Because("it is not attached to core; start it, or run barrage serve remove %s", m.GetName()))
+		}
+	}
+}
+
+// addRegionsWithoutEdges reports the regions that should have an edge, but have none.
+func (l *list) addRegionsWithoutEdges(st *rpc.ClusterStatusResponse) {
+	// The edges may be working with a core node that cannot be reached, or may already be listed.
+	if slices.ContainsFunc(*l, func(item Item) bool { return item.Kind == ReplicaMissing || item.Kind == ProcessesMissing }) {
+		return
+	}
+
+	for _, region := range experience.OfRegions(st) {
+		if region.State == experience.Unknown && len(region.Edges) == 0 {
+			l.add(region.Region, "", ProcessesMissing.Because("no edge in %s is attached to core; start one, or run barrage region drain %[1]s", region.Region))
 		}
 	}
 }

@@ -54,23 +54,38 @@ func TestList(t *testing.T) {
 		}
 	}
 
+	lapse := func(s status) { s.Nodes[0].LapsedRegions = []string{"b"} }
+
 	for name, c := range map[string]struct {
 		change func(status)
 		want   []Kind
 	}{
-		"healthy":                 {func(status) {}, nil},
-		"no quorum":               {func(s status) { s.Nodes = s.Nodes[:1] }, []Kind{LostMajority, ReplicaMissing, ReplicaMissing}},
-		"no leader":               {func(s status) { s.Nodes[0].Shards[0].Leader = "" }, []Kind{CoreHasNoLeader}},
-		"no edge":                 {func(s status) { s.State.Edges = nil }, []Kind{ProcessesMissing}},
-		"silent edge":             {func(s status) { s.State.Edges[0].Incarnation = 2 }, []Kind{EdgeWithoutCore}},
-		"older node":              {func(s status) { s.State.Edges[0].Incarnation, s.Nodes[0].KnownProblems = 2, nil }, nil},
-		"clock":                   {func(s status) { s.Nodes[1].ClockAheadMs = new(int64(-2000)) }, []Kind{ClocksDiffer}},
-		"word list":               {func(s status) { s.State.Edges[0].Filters = []*rpc.FilterReport{{Problem: "no key"}} }, []Kind{FilterRefused}},
-		"no federation":           {func(s status) { s.State.Webhooks = &rpc.Webhooks{Webhooks: []*rpc.Webhook{{}}} }, []Kind{ProcessesMissing}},
-		"slow disk":               {func(s status) { s.Nodes[1].WriteMs = 3000 }, []Kind{DiskSlow}},
-		"machine without an edge": {func(s status) { s.State.Machines = []*rpc.Machine{{Name: "e"}, {Name: "gone"}} }, []Kind{ProcessesMissing}},
-		"drained just now":        {drainedFor(time.Minute), nil},
-		"drained and forgotten":   {drainedFor(25 * time.Hour), []Kind{RegionOutOfService}},
+		"healthy":                       {func(status) {}, nil},
+		"no quorum":                     {func(s status) { s.Nodes = s.Nodes[:1] }, []Kind{LostMajority, ReplicaMissing, ReplicaMissing}},
+		"no leader":                     {func(s status) { s.Nodes[0].Shards[0].Leader = "" }, []Kind{CoreHasNoLeader}},
+		"no edge":                       {func(s status) { s.State.Edges = nil }, []Kind{ProcessesMissing}},
+		"silent edge":                   {func(s status) { s.State.Edges[0].Incarnation = 2 }, []Kind{EdgeWithoutCore}},
+		"older node":                    {func(s status) { s.State.Edges[0].Incarnation, s.Nodes[0].KnownProblems = 2, nil }, nil},
+		"clock":                         {func(s status) { s.Nodes[1].ClockAheadMs = new(int64(-2000)) }, []Kind{ClocksDiffer}},
+		"word list":                     {func(s status) { s.State.Edges[0].Filters = []*rpc.FilterReport{{Problem: "no key"}} }, []Kind{FilterRefused}},
+		"no federation":                 {func(s status) { s.State.Webhooks = &rpc.Webhooks{Webhooks: []*rpc.Webhook{{}}} }, []Kind{ProcessesMissing}},
+		"slow disk":                     {func(s status) { s.Nodes[1].WriteMs = 3000 }, []Kind{DiskSlow}},
+		"machine without an edge":       {func(s status) { s.State.Machines = []*rpc.Machine{{Name: "e"}, {Name: "gone"}} }, []Kind{ProcessesMissing}},
+		"drained just now":              {drainedFor(time.Minute), nil},
+		"drained and forgotten":         {drainedFor(25 * time.Hour), []Kind{RegionOutOfService}},
+		"a region's last edge has died": {lapse, []Kind{ProcessesMissing}},
+		"endpoints without an edge": {func(s status) {
+			s.State.Regions = []*rpc.Region{{Name: "d", State: rpc.RegionActive, Endpoints: []string{"wss://d.example.com"}}}
+		}, []Kind{ProcessesMissing}},
+		"a region's edges may be behind a missing node": {func(s status) {
+			lapse(s)
+			s.Nodes = s.Nodes[:2]
+		}, []Kind{ReplicaMissing}},
+		"a drill has disconnected a region's last edge": {func(s status) {
+			lapse(s)
+			s.State.Drill = &rpc.Drill{Part: rpc.PartEdge, Name: "e2"}
+			s.DrillLeftMs = new(uint32(1000))
+		}, nil},
 		"known to all nodes": {func(s status) {
 			for _, n := range s.Nodes {
 				n.KnownProblems.Own = []*rpc.Problem{BackupTooOld.Because("old")}
