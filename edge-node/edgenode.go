@@ -405,8 +405,8 @@ func (e *Edge) startServices(opts Options) (err error) {
 	}
 
 	if e.reporter, err = activity.NewReporter(activity.ReporterOptions{
-		Meter: &e.meter, Stalled: func() bool { return e.core.Service().Problem != nil }, Send: e.core.ReportActivity,
-		Log: opts.Log, Registry: opts.Registry,
+		Meter: &e.meter, Stalled: func() bool { return e.core.Service().Problem != nil }, Drained: e.router.RedirectsClients,
+		Send: e.core.ReportActivity, Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}

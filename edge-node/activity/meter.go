@@ -68,6 +68,20 @@ func (m *Meter) ConnectRefused(person Person, refusal *protocol.Error) {
 	}
 }
 
+// AdmissionRefused is ConnectRefused for the admission check. If the check gives no decision, clients are told that the edge is
+// overloaded, so that they retry. Operators need the real cause.
+func (m *Meter) AdmissionRefused(user Person, refusal *protocol.Error) {
+	if !experience.IsShed(refusal.Code) {
+		m.ConnectRefused(user, refusal)
+		return
+	}
+
+	if m != nil && !user.isNobody() {
+		m.EntryFailed(refusal.Code)
+		m.connecting.observe(user, experience.Attempt{Outcome: experience.Failed, Refusal: "admission"})
+	}
+}
+
 // TokenRefused is ConnectRefused for a verifier's error. fromBackEnds says that the address is one from which back ends call.
 func (m *Meter) TokenRefused(address net.Addr, fromBackEnds bool, err error) {
 	if m == nil {
@@ -146,6 +160,13 @@ func (m *Meter) Delivered(room string, age time.Duration, viewers int) {
 	if m != nil && !experience.IsCanaryRoom(room) {
 		m.ages[experience.Bucket(age)].Add(uint64(viewers))
 	}
+}
+
+// forgetDeparted forgets the failures of clients that have been sent to other regions.
+func (m *Meter) forgetDeparted() {
+	m.connecting.forgetDeparted()
+	m.joining.forgetDeparted()
+	m.speaking.forgetDeparted()
 }
 
 // endPeriod returns all that has been counted so far.

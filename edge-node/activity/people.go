@@ -124,4 +124,10 @@ func (s *step) count(connected int) experience.Census {
 	return s.people.Count(connected, sinceStart())
 }
 
+func (s *step) forgetDeparted() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.people.ForgetDeparted(sinceStart())
+}
+
 func sinceStart() time.Duration { return time.Duration(steady.Nano(time.Now())) }

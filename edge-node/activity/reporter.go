@@ -16,6 +16,7 @@ import (
 type ReporterOptions struct {
 	Meter   *Meter
 	Stalled func() bool // whether core does not serve the edge
+	Drained func() bool // whether the edge sends all clients to other regions; nil: never
 	Send    func(context.Context, *rpc.EdgeActivity) (*rpc.ActivityKept, error)
 
 	Log      *slog.Logger
@@ -62,6 +63,10 @@ func (r *Reporter) Send(ctx context.Context, report *rpc.EdgeActivity) error {
 }
 
 func (r *Reporter) evaluate() *rpc.Experience {
+	if r.opts.Drained != nil && r.opts.Drained() {
+		r.opts.Meter.forgetDeparted()
+	}
+
 	sample := r.opts.Meter.endPeriod()
 	sample.Stalled = r.opts.Stalled()
 

@@ -58,7 +58,8 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	disconnected := answer != serveNormally
 
 	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Query{User: claims.User, Name: claims.Name, Tags: claims.Tags}); err != nil {
-		s.turnAway(user, err)
+		s.srv.Meter.AdmissionRefused(user, err)
+		s.end(err)
 		return
 	}
 

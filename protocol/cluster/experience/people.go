@@ -210,6 +210,18 @@ func (p *People) forgetFailures() {
 	}
 }
 
+// ForgetDeparted forgets the clients that have failed, and have not tried lately. It is for an edge that sends its clients
+// elsewhere, where no success can show that a fault is over. Back ends are not sent elsewhere.
+func (p *People) ForgetDeparted(now time.Duration) {
+	for _, kind := range []Kind{User, Address} {
+		for _, person := range p.rosters[kind].people {
+			if person.outcome != Succeeded && now-person.lastTry >= peopleWindows[0] {
+				person.lastTry = longAgo
+			}
+		}
+	}
+}
+
 func (p *People) countTroubled(now time.Duration) (troubled uint32) {
 	for kind := range numKinds {
 		for _, person := range p.rosters[kind].people {

@@ -359,3 +359,32 @@ func TestOnlyAModeratorsChoiceIsExempt(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainedEdgeForgetsPastFailures(t *testing.T) {
+	drain := func(s *site) { s.people.ForgetDeparted(s.now) }
+	backEnd := Attempt{Kind: BackEnd, Outcome: Refused, Refusal: "forbidden"}
+
+	for name, tc := range map[string]struct {
+		afterwards []actor
+		want       bool
+	}{
+		"not drained":              {nil, true},
+		"drained":                  {[]actor{drain}, false},
+		"users are still refused":  {[]actor{drain, visitors(1, 1, wrongAudience)}, true},
+		"a back end keeps failing": {[]actor{drain, repeaters(1, 1, 25*time.Second, always(backEnd))}, true},
+	} {
+		s := newSite(1, 0)
+		fault := visitors(1, 1, wrongAudience)
+		for range 20 {
+			s.tick(fault)
+		}
+
+		for range 78 { // until the back end's third try is 23 s old
+			s.tick(tc.afterwards...)
+		}
+
+		if got := s.census.TooMany; got != tc.want {
+			t.Errorf("%s: got too many = %t, want %t", name, got, tc.want)
+		}
+	}
+}
