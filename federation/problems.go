@@ -22,7 +22,7 @@ type problemReporter struct {
 func (p problemReporter) run(ctx context.Context, s *Service) {
 	p.monitor.Run(ctx, func(ctx context.Context) {
 		now := time.Now()
-		certificates := problem.CertificateExpires.FromErrors(s.secure.CheckExpiry(now), s.cert.CheckExpiry(now))
+		certificates := problem.CertificateExpires.FromErrors(s.secure.CheckExpiry(now), s.secure.CheckFiles(), s.cert.CheckExpiry(now), s.cert.CheckFiles(now))
 		found := slices.Concat(certificates, s.signInProblems(), s.webhooks.Problems())
 
 		report := &rpc.ProblemReport{Source: problem.FederationSource + p.name, Region: p.region, Problems: p.monitor.Problems(found...)}

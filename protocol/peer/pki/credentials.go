@@ -33,6 +33,7 @@ type Credentials struct {
 	current   *material
 	checkedAt time.Time
 	lastStamp string // stamp of the files read last, valid or not
+	lastErr   error  // why those files are not used; nil: they are
 }
 
 // material is the content of the files, read together; it never changes.
@@ -91,9 +92,12 @@ func (c *Credentials) get() *material {
 	}
 
 	c.checkedAt = now
-	if s := c.stamp(); s != c.lastStamp {
+	switch s := c.stamp(); {
+	case s != c.lastStamp:
 		c.lastStamp = s
-		c.read()
+		c.read(c.log)
+	case c.lastErr != nil: // a repair of the files' permissions does not change the stamp
+		c.read(slog.New(slog.DiscardHandler))
 	}
 	return c.current
 }
@@ -105,18 +109,20 @@ func (c *Credentials) Reload() {
 	if c.dir != "" {
 		c.checkedAt = c.now()
 		c.lastStamp = c.stamp()
-		c.read()
+		c.read(c.log)
 	}
 }
 
-// read loads the files and uses them if they are valid. It is called with mu held.
-func (c *Credentials) read() {
+// read loads the files and uses them if they are valid. It writes to errorLog if they are not. It is called with mu held.
+func (c *Credentials) read(errorLog *slog.Logger) {
 	m, err := readMaterial(c.dir)
+	c.lastErr = err
 	switch {
 	case err != nil:
-		c.log.Error("new credentials are invalid; still using the old ones", "dir", c.dir, "error", err)
+		errorLog.Error("new credentials are invalid; still using the old ones", "dir", c.dir, "error", err)
 	case m.id != c.current.id:
-		c.log.Error("new credentials have another identity; still using the old ones. Restart the process to change its identity",
+		c.lastErr = fmt.Errorf("%s is for %s, not for %s", FileCert, m.id, c.current.id)
+		errorLog.Error("new credentials have another identity; still using the old ones. Restart the process to change its identity",
 			"dir", c.dir, "identity", c.current.id.String(), "found", m.id.String())
 	default:
 		c.log.Info("credentials replaced", "dir", c.dir, "until", m.expires)

@@ -34,6 +34,37 @@ func (c *ServingCertificate) CheckExpiry(now time.Time) error {
 	return checkExpiry("its certificate for clients", leaf.NotBefore, leaf.NotAfter, now)
 }
 
+// CheckFiles returns an error if the files have changed, and cannot be used. c may be nil.
+func (c *Credentials) CheckFiles() error {
+	if c == nil {
+		return nil
+	}
+	c.get() // reads the files if that is due
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return explainUnusable("its certificate", c.lastErr)
+}
+
+// CheckFiles returns an error if the files have changed, and cannot be used. c may be nil.
+func (c *ServingCertificate) CheckFiles(now time.Time) error {
+	if c == nil {
+		return nil
+	}
+	c.at(now) // reads the files if that is due
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return explainUnusable("its certificate for clients", c.lastErr)
+}
+
+func explainUnusable(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("it cannot use the files of %s, so it keeps the old one; repair them before you restart it: %w", what, err)
+}
+
 func checkExpiry(what string, issued, expires, now time.Time) error {
 	notice := min(max(expires.Sub(issued)/10, minNotice), maxNotice)
 	switch at := expires.UTC().Format(time.RFC3339); {

@@ -26,6 +26,7 @@ type ServingCertificate struct {
 	current    *tls.Certificate
 	checkedAt  time.Time
 	lastStamp  string // stamp of the files read last, valid or not
+	lastErr    error  // why those files are not used; nil: they are
 	warnsOfRSA bool
 }
 
@@ -87,10 +88,7 @@ func (c *ServingCertificate) Reload() {
 func (c *ServingCertificate) Newest(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.lastStamp
-	if err := c.read(time.Now(), stamp(c.cert, c.key)); c.lastStamp != before {
-		c.report(err)
-	}
+	c.refresh(time.Now(), stamp(c.cert, c.key))
 	return c.current, nil
 }
 
@@ -100,17 +98,29 @@ func (c *ServingCertificate) at(now time.Time) *tls.Certificate {
 	defer c.mu.Unlock()
 	if now.Sub(c.checkedAt) >= servingEvery {
 		c.checkedAt = now
-		if s := stamp(c.cert, c.key); s != c.lastStamp {
-			c.report(c.read(now, s))
+
+		// Unusable files are read again, because a repair of their permissions does not change the stamp.
+		if s := stamp(c.cert, c.key); s != c.lastStamp || c.lastErr != nil {
+			c.refresh(now, s)
 		}
 	}
 	return c.current
+}
+
+// refresh reads the files, and logs what is wrong only if they have changed. It is called with mu held.
+func (c *ServingCertificate) refresh(now time.Time, s string) {
+	changed := s != c.lastStamp
+	err := c.read(now, s)
+	if changed {
+		c.report(err)
+	}
 }
 
 // read replaces the certificate if the files are valid. It is called with mu held.
 func (c *ServingCertificate) read(now time.Time, s string) error {
 	c.checkedAt, c.lastStamp = now, s
 	pair, err := LoadKeyPair(c.cert, c.key)
+	c.lastErr = err
 	if err == nil {
 		c.current = &pair
 	}
