@@ -296,7 +296,7 @@ func (l *list) addRegionsWithoutEdges(st *rpc.ClusterStatusResponse) {
 
 	for _, region := range experience.OfRegions(st) {
 		if region.State == experience.Unknown && len(region.Edges) == 0 {
-			l.add(region.Region, "", ProcessesMissing.Because("no edge in %s is attached to core; start one, or run barrage region drain %[1]s", region.Region))
+			l.add(region.Region, "", ProcessesMissing.Because("no edge in %s is attached to core, so no client can chat there", region.Region))
 		}
 	}
 }
