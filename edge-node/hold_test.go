@@ -101,10 +101,15 @@ func TestRetryOfHeldMessageFollowsItsItem(t *testing.T) {
 		}
 	}
 
-	verdict.Store("pass")
-	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, Rank: uint32(rpc.Rank_MODERATOR), User: "sue"})
-	if got := itemOf(paid); got != paidItem {
-		t.Errorf("a muted author's retry got item %d, want %d", got, paidItem)
+	// A moderator can still lift the sanction and approve the message, so its price must stay reserved.
+	for _, sanction := range []string{protocol.Mute, protocol.Ban} {
+		core.Moderate(&rpc.Moderate{Room: "lobby", Action: sanction, Rank: uint32(rpc.Rank_MODERATOR), User: "sue"})
+		for _, action := range []string{"pass", "hold", "block"} {
+			verdict.Store(action)
+			if got := itemOf(paid); got != paidItem {
+				t.Errorf("%s: the retry after a %s got item %d, want %d", action, sanction, got, paidItem)
+			}
+		}
 	}
 	if got := core.Texts("lobby"); len(got) != 0 {
 		t.Errorf("the room has %q, although nothing was approved", got)

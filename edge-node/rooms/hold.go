@@ -105,8 +105,8 @@ func (j *heldPublish) queued(r *rpc.Result) {
 	}
 
 	switch {
-	case r.GetSanction() != nil:
-		j.err = svc.sanctionRefusal(j.out.Room, r.GetSanction())
+	case r.GetSanction() != nil: // a first copy that waits can still be approved, once the sanction has ended
+		j.err = cmp.Or(j.stillHeld, svc.sanctionRefusal(j.out.Room, r.GetSanction()))
 	case code == protocol.NotFound && j.tooSoon != nil:
 		j.err = j.tooSoon
 	case code != protocol.OK:

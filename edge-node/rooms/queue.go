@@ -62,6 +62,8 @@ type queuedPublish struct {
 	gone    bool            // removed from the queue: later responses are ignored
 	err     *protocol.Error // why the message is refused
 	stored  *rpc.Result     // the message is a retry, and this is core's response
+
+	stillHeld *protocol.Error // the message is a retry whose first copy waits for review, and this is its refusal
 }
 
 // A step is something that a queuedPublish may have to wait for. They are taken in this order.

@@ -57,9 +57,11 @@ func (j keyLookUp) OnResult(p *upstream.Publish, r *rpc.Result) {
 			j.stored = r
 			j.next = stepNone
 		case protocol.Held:
+			j.stillHeld = j.sender.withItem(publishError(code, r), r.GetItem())
+
 			// A message that is held again goes on to the moderation feed, which its first copy may not have reached.
 			if heldAgain := j.err == nil && j.verdict.Action == filter.Hold; !heldAgain {
-				j.err = j.sender.withItem(publishError(code, r), r.GetItem())
+				j.err = j.stillHeld
 			}
 		case protocol.Blocked, protocol.KeyConflict, protocol.SettingsChanged:
 			j.err = publishError(code, r)
