@@ -104,6 +104,36 @@ func TestLookUpsCountAgainstTheRate(t *testing.T) {
 	}
 }
 
+// An edge without members of a room does not have the room's sanctions.
+func TestSanctionedUserCannotWriteToTheFeed(t *testing.T) {
+	core := startCore(t)
+	sign, trust := signer(t)
+	e := startWithRules(t, core, trust, func(c *Config) { c.Listen.API = "127.0.0.1:0" })
+	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Ban, Rank: uint32(rpc.Rank_MODERATOR), User: "eve"})
+	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, Rank: uint32(rpc.Rank_MODERATOR), User: "max"})
+
+	post := func(user, role, body string) any {
+		caller := &backend{t, e, sign(user, time.Hour, token.Grant{Pattern: "*", Role: role})}
+		return caller.post("/v1/rooms/lobby/messages", body).body["name"]
+	}
+	for user, want := range map[string]string{"eve": "banned", "max": "muted"} {
+		for _, body := range []string{`{"text":"blockword"}`, `{"key":"k","text":"blockword"}`} {
+			if got := post(user, protocol.RoleMember, body); got != want {
+				t.Errorf("%s, %s: got %v, want %s", user, body, got, want)
+			}
+		}
+	}
+
+	// A moderator's mute does not apply to another moderator.
+	if got := post("max", protocol.RoleModerator, `{"text":"blockword again"}`); got != "blocked" {
+		t.Errorf("a moderator got %v, want blocked", got)
+	}
+	if first, _ := item(t, core, "mod:lobby", 0); first.GetText() != "blockword again" {
+		t.Errorf("the feed begins with %v, want the moderator's message", first)
+	}
+	faults(t, core)
+}
+
 func TestGeneratedKeyIsNotLookedUp(t *testing.T) {
 	core := startCore(t)
 	b, sign := startAPI(t, core)

@@ -251,6 +251,9 @@ func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, hasPositi
 		res.Settings = pb.settings.Get(string(p.Room))
 		return 0, pb.retryLater(l, p, protocol.SettingsChanged, 0, res)
 	case p.Verdict == rpc.VerdictRefused: // the edge only wanted to know whether it is a retry
+		if pb.tx.Level >= addition.LevelLookUpSanctions {
+			res.Sanction, _ = pb.sanctions.Find(state, p)
+		}
 		return 0, protocol.NotFound
 	case pb.tx.Expired(p.DeadlineMS):
 		return 0, protocol.Expired

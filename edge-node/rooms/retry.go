@@ -20,8 +20,9 @@ import (
 func (j *queuedPublish) lookUp() (waits bool) {
 	svc := j.sender.svc
 	// The look-up is skipped if it cannot change the refusal: the message is no retry, and no room settings were used
-	// (their digest is 0). A held message is always looked up, because settings that this edge lacks may block it instead.
-	certain := j.final && j.message.Settings == 0 && j.verdict.Action != filter.Hold
+	// (their digest is 0). A held or blocked message is always looked up, because settings or a sanction that this edge
+	// lacks may refuse it instead.
+	certain := j.final && j.message.Settings == 0 && j.verdict.Action < filter.Hold
 	unsupported := svc.core.State() != nil && !svc.reached(rpc.LevelLookUp)
 	if certain || unsupported {
 		return false
@@ -41,7 +42,10 @@ func (j *queuedPublish) lookUp() (waits bool) {
 
 // lookUpOf returns the publish that asks whether a message is stored. VerdictRefused keeps core from storing it.
 func lookUpOf(m *upstream.Message) *upstream.Message {
-	return &upstream.Message{User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m), Settings: m.Settings, Service: m.Service}
+	return &upstream.Message{
+		User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m), Settings: m.Settings, Service: m.Service,
+		Rank: m.Rank, UserIsService: m.UserIsService, // these decide which sanctions apply
+	}
 }
 
 // A keyLookUp is the upstream.Owner of a look-up.
@@ -52,7 +56,8 @@ func (j keyLookUp) OnResult(p *upstream.Publish, r *rpc.Result) {
 	j.sender.svc.settings.learn(p.Room, r.GetSettings())
 	j.resume(func() {
 		switch code := protocol.Code(r.GetCode()); code {
-		case protocol.NotFound: // the refusal stands
+		case protocol.NotFound: // the message is no retry, so it stays refused
+			j.applySanction(r.GetSanction())
 		case protocol.OK:
 			j.stored = r
 			j.next = stepNone
@@ -69,6 +74,16 @@ func (j keyLookUp) OnResult(p *upstream.Publish, r *rpc.Result) {
 			j.err = cannotLookUp()
 		}
 	})
+}
+
+// applySanction refuses a blocked message for its sender's mute or ban instead, which keeps it out of the moderation feed. An
+// edge without members of the room learns of the sanction only here. sanction may be nil.
+func (j keyLookUp) applySanction(sanction *rpc.Sanction) {
+	blocked := j.err == nil && j.verdict.Action == filter.Block
+	imported := j.class == overload.Bulk // timed mutes spare imports, and core cannot tell those from a look-up
+	if sanction != nil && blocked && !imported {
+		j.err = j.sender.svc.sanctionRefusal(j.out.Room, sanction)
+	}
 }
 
 func cannotLookUp() *protocol.Error {

@@ -44,7 +44,7 @@ const (
 	VerdictMask
 	VerdictShadow // only the sender and moderators see the message
 	// VerdictRefused marks a message that the edge refuses unless it is a retry of a stored one. It is sent without its
-	// text, only to look up its key. Core responds as for a retry, or with NotFound.
+	// text, only to look up its key. Core responds as for a retry, or with NotFound and, from level 6 on, the sender's sanction.
 	VerdictRefused
 	// VerdictNoSpace marks a message whose body the shard's leader has removed, because its disk is nearly full.
 	// Core responds as for a retry if the key is already stored, and otherwise with DiskFull.

@@ -12,6 +12,8 @@ const (
 	LevelHeldRetries   = 6 // a publish that repeats a held message gets the outcome of its review item
 	LevelSanctionNames = 6 // a sanction keeps its user's display name
 
+	LevelLookUpSanctions = 6 // the look-up of a refused message also reports its sender's mute or ban
+
 	LevelTokenAlgorithms = 6 // a rotation may give "barrage serve" a token key for another algorithm than EdDSA
 	LevelRevokeStaff     = 6 // a revocation can apply to admin tokens and console sessions
 	LevelWithdrawTokens  = 6 // the join tokens that are unused can be withdrawn
