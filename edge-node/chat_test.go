@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -73,6 +74,20 @@ func TestBackEndReplies(t *testing.T) {
 
 	if got := fieldOfEach(b.call(http.MethodGet, lobbyMessages, ""), "reply_to"); got != "[<nil> 1]" {
 		t.Errorf("the history answers %s, want one reply to 1", got)
+	}
+}
+
+func TestUnconfirmedClearIsNotCalledRepeatable(t *testing.T) {
+	core := startCore(t)
+	b, _ := startAPI(t, core)
+	core.Stop()
+
+	a := b.post(lobbyModeration, `{"action":"clear"}`)
+
+	for field, want := range map[string]string{"message": "newer messages", "hint": "read the room"} {
+		if got, _ := a.body[field].(string); !strings.Contains(got, want) {
+			t.Errorf("the %s is %q, want one with %q", field, got, want)
+		}
 	}
 }
 

@@ -135,7 +135,7 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 		case err == nil && !misrouted:
 			return moderateResponse(res, explainRefusal(res, m))
 		case err != nil && !retryable:
-			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error())
+			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown: "+err.Error())
 		}
 		if !backoff(ctx, changed) {
 			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")

@@ -46,7 +46,12 @@ func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) 
 		Room: in.Room, Action: name, User: in.User, Name: in.Name, Seq: in.Seq, Epoch: in.Epoch, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
 	})
 	if err != nil {
-		return nil, err
+		refusal := refusalOf(err)
+		outcomeUnknown := err.Code == protocol.Timeout || err.Code == protocol.Unavailable
+		if outcomeUnknown && name == protocol.Clear {
+			refusal.Hint = "the room may have been cleared: read the room before you repeat the request"
+		}
+		return nil, refusal
 	}
 
 	definition, _ := action.Lookup(done.GetAction())

@@ -110,6 +110,8 @@ func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result,
 func (s *Service) leaderResult(m *rpc.Moderate, response *rpc.ModerateResponse, err error) (*rpc.Result, *protocol.Error) {
 	res := response.GetResult()
 	switch code := protocol.Code(res.GetCode()); {
+	case m.GetAction() == protocol.Clear && (err != nil || code == protocol.Timeout):
+		return nil, protocol.Errorf(protocol.Timeout, "core did not answer in time, so the outcome is unknown; a second clear would also hide newer messages")
 	case err != nil:
 		return nil, moderateError(protocol.Timeout, nil)
 	case code == protocol.OK:

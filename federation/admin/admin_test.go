@@ -320,6 +320,15 @@ func TestDrainChecksStateAndObstacles(t *testing.T) {
 	}
 }
 
+// Some changes must not be made twice, such as a clearing or the rotation of a webhook's key.
+func TestUnknownOutcomeIsNotCalledRepeatable(t *testing.T) {
+	got := problemOf(status.Error(codes.Aborted, "connection lost")).Message
+
+	if want := "the outcome is unknown: connection lost"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestLostShardIsNotALostCore(t *testing.T) {
 	const detail = "core node c1 reaches no replica of shard 2"
 

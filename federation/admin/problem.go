@@ -123,7 +123,7 @@ func problemOfCall(err error) *Problem {
 		p.Hint = "check whether the change was made before you try again"
 	case code == codes.Aborted:
 		p.Code = "unknown"
-		p.Message = "the outcome is unknown; it is safe to repeat the command: " + rpc.Detail(err)
+		p.Message = "the outcome is unknown: " + rpc.Detail(err)
 		p.Hint = "check whether the change was made before you try again"
 	case code == codes.Unimplemented, code == codes.PermissionDenied && strings.Contains(rpc.Detail(err), " may not call "):
 		// This process checked its certificate's role when it started. So if core denies
