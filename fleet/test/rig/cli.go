@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -57,8 +58,14 @@ func (c CLI) TryLocal(t T, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, c.Program, args...)
 	cmd.Env = append(os.Environ(), c.Env...)
 	out, err := cmd.CombinedOutput()
+	if err == nil {
+		out = electionWarning.ReplaceAll(out, nil)
+	}
 	return string(out), err
 }
+
+// electionWarning is what a command adds to its result if it happens to run during an election. A test cannot rule that out.
+var electionWarning = regexp.MustCompile(`(?m)^.*warning: core node \S+ has no contact with a leader,.*\n`)
 
 // Refused runs a command against the core node. It must fail, and print all of the reasons.
 func (c CLI) Refused(t T, reasons []string, args ...string) {
