@@ -133,7 +133,8 @@ func backupConsequence(key string, previous, next spec.Backup) string {
 	case key == "backup.keep" && next.Keep < previous.Keep:
 		return fmt.Sprintf("the next backup of each kind deletes all but the newest %d", next.Keep)
 	case key == "backup.encrypt_to" && len(next.EncryptTo) == 0:
-		return "new backups are not encrypted, so whoever can read the target can read every message; keep the private keys for earlier backups"
+		return "new backups are not encrypted, so whoever can read the target can read every message; after an encrypted backup in the same folder or bucket " +
+			"they fail, so also choose another target; keep the private keys for earlier backups"
 	case key == "backup.encrypt_to":
 		return "only new backups are encrypted to these keys; keep any private keys for earlier backups"
 	}
