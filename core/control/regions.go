@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/addition"
 )
 
 // MaxRegions bounds the regions with a record, and those that a filter stage may name. It is several times as many as
@@ -28,9 +29,10 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 
 	next := &rpc.Region{Name: in.Region.Name, State: in.Region.State, Endpoints: in.Region.Endpoints, Reason: in.Region.Reason, SinceMs: c.WallTimeMS()}
 	old, err := c.region(next.Name)
-	if err != nil {
+	if err != nil && !c.leavesServiceAfterLapse(in) {
 		return err
 	}
+	old = cmp.Or(old, &rpc.Region{Name: next.Name, State: rpc.RegionActive})
 
 	// Clear the pause of a region without nodes and edges, so that the pause does not prevent deleting its record.
 	next.RebalancingPaused = old.RebalancingPaused && slices.Contains(c.populatedRegions(), next.Name)
@@ -59,6 +61,12 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 	}
 	c.record(actor, "put_region", describeRegion(next))
 	return nil
+}
+
+// leavesServiceAfterLapse reports whether a command may apply to a region that control does not know. Control forgets a
+// region with its last edge, but status still lists it. The name is no typing error, because the caller has read its state.
+func (c *Control) leavesServiceAfterLapse(in *rpc.PutRegion) bool {
+	return c.Level() >= addition.LevelLapsedRegions && in.Expect == rpc.RegionActive && in.Region.State != rpc.RegionActive
 }
 
 // region returns the record of a region, or what a region without one counts as.

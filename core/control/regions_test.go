@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/addition"
 )
 
 func putRegion(r *rpc.Region, expect string) *rpc.ControlCommand {
@@ -97,6 +98,29 @@ func TestInvalidRegionsAreRefused(t *testing.T) {
 	}
 	if e := r.must(t, 1000, putRegion(region("ap", "drained"), "lost")); codes(e) != "ok" {
 		t.Errorf("a region without nodes and edges cannot be changed: %v", e.Results)
+	}
+}
+
+func TestRegionWithoutProcessesCanLeaveService(t *testing.T) {
+	for name, c := range map[string]struct {
+		level  uint32
+		put    *rpc.Region
+		expect string
+		want   string
+	}{
+		"drained":              {addition.LevelLapsedRegions, region("ap", "draining"), "active", "ok"},
+		"lost":                 {addition.LevelLapsedRegions, region("ap", "lost"), "active", "ok"},
+		"not read before":      {addition.LevelLapsedRegions, region("ap", "lost"), "", "not_found"},
+		"given only endpoints": {addition.LevelLapsedRegions, &rpc.Region{Name: "ap", State: "active", Endpoints: []string{"wss://ap"}}, "active", "not_found"},
+		"below its level":      {addition.LevelLapsedRegions - 1, region("ap", "lost"), "active", "not_found"},
+	} {
+		r := newReplica()
+		r.must(t, 1000, initCluster(), putNode(&rpc.Node{Id: "node-eu", Address: "127.0.0.1:1", Region: "eu", Level: c.level}))
+		r.must(t, 1000, &rpc.ControlCommand{Op: &rpc.ControlCommand_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: c.level}}})
+
+		if e := r.must(t, 1000, putRegion(c.put, c.expect)); codes(e) != c.want {
+			t.Errorf("%s: got %v, want %s", name, e.Results, c.want)
+		}
 	}
 }
 

@@ -134,6 +134,13 @@ func NewView(state *rpc.ControlState, responses []*rpc.NodeStatus) *View {
 		r.Sessions += uint64(e.GetSessions())
 	}
 
+	// A region whose last edge has died must stay known, so that an operator can drain it.
+	for _, response := range responses {
+		for _, name := range response.GetLapsedRegions() {
+			regions.getOrAdd(state, name)
+		}
+	}
+
 	v := &View{Regions: []Region{}, Shards: shards}
 	for _, r := range regions {
 		slices.SortFunc(r.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })

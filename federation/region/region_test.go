@@ -220,3 +220,12 @@ func TestLostClientsAreSpread(t *testing.T) {
 		}
 	}
 }
+
+// Status asks the operator to drain such a region, if its edge will not come back.
+func TestRegionWhoseLastEdgeHasDiedIsKnown(t *testing.T) {
+	view := region.NewView(&rpc.ControlState{}, []*rpc.NodeStatus{{LapsedRegions: []string{"ap"}}})
+
+	if view.Region("ap") == nil {
+		t.Errorf("got the regions %v, want ap", view.Regions)
+	}
+}

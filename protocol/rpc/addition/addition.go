@@ -13,6 +13,7 @@ const (
 	LevelSanctionNames = 6 // a sanction keeps its user's display name
 
 	LevelLookUpSanctions = 6 // the look-up of a refused message also reports its sender's mute or ban
+	LevelLapsedRegions   = 6 // a region whose only processes were edges can be drained or marked as lost after they have died
 
 	LevelTokenAlgorithms = 6 // a rotation may give "barrage serve" a token key for another algorithm than EdDSA
 	LevelRevokeStaff     = 6 // a revocation can apply to admin tokens and console sessions
