@@ -85,6 +85,20 @@ test("a notice goes when it is retracted, is replaced, or ends", async (t) => {
   await until(() => textOf(chat, "announcement") === "");
 });
 
+test("a closed notice stays closed in the next room", async (t) => {
+  const { publish } = serve(t);
+  publish("events", "news", "Hello", { seconds: 600 });
+  publish("events", "status", "Welcome", { seconds: 600 });
+  const chat = await mount({ events: "events" });
+  await until(() => textOf(chat, "announcement") === "Hello,Welcome");
+
+  parts(chat, "announcement")[0].querySelector("button").click();
+  chat.room = "stage";
+  await Promise.resolve();
+
+  assert.equal(textOf(chat, "announcement"), "Welcome");
+});
+
 test("a paid message stays for its own time", async (t) => {
   const { publish } = serve(t);
   publish("lobby", "highlight", "over", { label: "$1", seconds: 0 });

@@ -13,7 +13,6 @@ export class Announcements {
   /** A screen reader speaks only what is added to a live region, so this one is never hidden. */
   readonly element = create("div", { role: "status", "aria-atomic": "false" }, create("div"));
   private readonly banner: Banner;
-  private readonly dismissed = new Set<string>();
   private readonly unwatch: Off;
 
   constructor(private readonly context: Context) {
@@ -28,7 +27,8 @@ export class Announcements {
   }
 
   private readonly update = (): void => {
-    const current = this.context.events.current.filter((event) => event.text.trim() && !this.dismissed.has(idOf(event)));
+    const { events } = this.context;
+    const current = events.current.filter((event) => event.text.trim() && !events.dismissed.has(idOf(event)));
     const shown = current.sort((a, b) => a.time - b.time).slice(-maxShown);
     this.banner.conceal((id) => !current.some((event) => idOf(event) === id));
     this.banner.show(shown.map((event) => this.draw(event)));
@@ -38,7 +38,7 @@ export class Announcements {
   private draw(event: SiteEvent): HTMLElement {
     const id = idOf(event);
     const closeButton = iconButton("close", this.context.strings.dismiss, () => {
-      this.dismissed.add(id);
+      this.context.events.dismissed.add(id);
       this.update();
     });
 

@@ -40,6 +40,8 @@ export interface SiteEvent extends Message<unknown> {
 export interface EventFeed {
   /** The events that have neither ended nor been replaced. */
   readonly current: SiteEvent[];
+  /** The ids of the notices that the viewer has closed. They outlast the chat's room, because some events are for all rooms. */
+  readonly dismissed: Set<string>;
   /** `call` gets the event that has arrived, or nothing if events were removed. */
   onChange(call: (event?: SiteEvent) => void): Off;
 }

@@ -7,6 +7,7 @@ import { termsOf } from "./terms.js";
 const recent = 200;
 
 export class SiteEvents implements EventFeed {
+  readonly dismissed = new Set<string>();
   /** The newest event of each topic, oldest first. */
   private readonly newest = new Map<string, SiteEvent>();
   private readonly rooms = new Map<string, Room>();
