@@ -130,6 +130,26 @@ test("a reminder shows only a paid message, and a purge removes it", async (t) =
   await until(() => textOf(chat, "ticker") === "");
 });
 
+test("a reminder does not show a paid message before the video has reached it", async (t) => {
+  const { server, publish } = serve(t);
+  const lobby = server.room("lobby");
+  const before = publish("lobby", "highlight", "good luck", { label: "$1", seconds: 600 });
+  for (let i = 0; i < 60; i++) lobby.publish("come on", "bob");
+
+  let videoTime = Date.now();
+  await until(() => Date.now() > videoTime);
+  const ahead = publish("lobby", "highlight", "what a goal", { label: "$9", seconds: 900 });
+  publish("events", "paid", "", { seq: before, seconds: 600 });
+  publish("events", "paid", "", { seq: ahead, seconds: 900 });
+
+  const chat = await mount({ events: "events", playingDate: () => new Date(videoTime) });
+  await until(() => textOf(chat, "ticker").includes("good luck"));
+  assert.equal(textOf(chat, "ticker"), "$1 sue good luck");
+
+  videoTime = Date.now();
+  await until(() => textOf(chat, "ticker").includes("what a goal"));
+});
+
 test("notices and paid messages return with a viewer whose reconnect() has failed once", async (t) => {
   const { heard, publish } = serve(t);
   publish("events", "status", "The stream starts", { seconds: 600 });

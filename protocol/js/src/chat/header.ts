@@ -35,7 +35,7 @@ export class Header {
     private readonly video: Video,
   ) {
     const { strings, locale, hold } = desk;
-    this.ticker = new PaidTicker(desk);
+    this.ticker = new PaidTicker(desk, video);
     this.announcements = new Announcements(desk);
     this.pinned = new Banner(create("div", { class: "pinned", part: "pinned" }), hold);
     this.banners = [this.announcements.element, this.pinned.element, this.ticker.element];

@@ -11,6 +11,7 @@ import { isPaid } from "./message.js";
 import type { Desk } from "./panel.js";
 import { isolate } from "./strings.js";
 import { type Terms, termsOf } from "./terms.js";
+import type { Video } from "./video.js";
 
 const maxShown = 10;
 /** The others wait for a free place. */
@@ -33,14 +34,19 @@ export class PaidTicker {
   private kept: Paid[] = [];
   /** The seqs that were received or requested. */
   private known = new Set<number>();
+  /** The seqs in the reminders that the viewer has found on joining. */
+  private reminded: number[] = [];
 
-  constructor(private readonly desk: Desk) {
+  constructor(
+    private readonly desk: Desk,
+    private readonly video: Video,
+  ) {
     const { room, strings, hold, events } = desk;
     this.element = create("div", { class: "ticker", part: "ticker", role: "group", "aria-label": strings.paid });
     this.banner = new Banner(this.element, hold);
 
     room.on("message", (message) => this.add(message));
-    room.on("messages", () => this.addListed());
+    room.on("messages", () => this.addMissing());
     room.on("retract", (seq) => this.remove((message) => message.seq === seq));
     room.on("purge", ({ user, seq }) => this.remove((message) => message.seq < seq && [message.sender, "*"].includes(user)));
     room.on("reset", () => {
@@ -96,22 +102,25 @@ export class PaidTicker {
     this.redraw();
   }
 
-  /** What history adds to the list has no event, for example when a user returns after a sign-out. */
-  private addListed(): void {
-    for (const entry of this.desk.room.messages) if (!this.known.has(entry.seq)) this.add(entry);
-  }
-
   /** Finds the paid messages from before the join: among the room's last messages, and by the site's reminders. */
   private restore(): void {
-    const { room, events } = this.desk;
+    const reminders = this.desk.events.current.filter(({ kind }) => kind === "paid").map(termsOf);
+    const largest = reminders.sort(byRank).slice(0, maxShown);
+    this.reminded = largest.map(({ seq }) => seq);
+    if (this.desk.room.state.phase === "joined") this.addMissing();
+  }
+
+  private addMissing(): void {
+    const { room } = this.desk;
     const { known } = this;
+
+    // What history adds to the list has no event, for example when a user returns after a sign-out.
+    for (const entry of room.messages) if (!known.has(entry.seq)) this.add(entry);
     if (room.state.phase !== "joined") return;
 
-    this.addListed();
-
-    const reminders = events.current.filter(({ kind }) => kind === "paid").map(termsOf);
-    for (const { seq } of reminders.sort(byRank).slice(0, maxShown)) {
-      if (known.has(seq)) continue;
+    // Reminders do not wait for the video, but their messages must, or they give away what happens next.
+    for (const seq of this.reminded) {
+      if (known.has(seq) || this.video.isAhead(seq)) continue;
       known.add(seq);
 
       // A reset replaces `known`, and makes the response useless.

@@ -36,6 +36,11 @@ export class Video {
     return !!this.element;
   }
 
+  /** Whether the list has yet to reach this seq, because it waits for the video. The viewer's own messages never wait. */
+  isAhead(seq: number): boolean {
+    return !!this.playingDate && !this.context.room.messages.some((entry) => entry.seq >= seq && !entry.own);
+  }
+
   set(find: FindVideo | undefined, playingDate: PlayingDate | undefined): void {
     // Frameworks pass a new function on each render, which must not restart anything.
     this.playingDate = playingDate;
