@@ -153,7 +153,7 @@ func TestPipeCarriesSeveralBackupsAsArchive(t *testing.T) {
 }
 
 func TestReadableBackupDoesNotFollowAnEncryptedOne(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
 	if err != nil {
 		t.Fatal(err)
 	}
