@@ -69,9 +69,14 @@ export function openReview(desk: Desk): void {
 function drawItem(desk: Desk, item: ReviewItem): HTMLElement {
   const { room, strings, panel } = desk;
   const isHeld = item.source === "held";
-  const decide = (action: "approve" | "deny") => () => room.moderate({ action, item: item.id });
 
-  const decisions = choices(
+  // A click just after a colleague's decision finds no button, and must not seem to have worked.
+  const decide = (action: "approve" | "deny") => async () => {
+    await room.moderate({ action, item: item.id });
+    setText(decisions.lastChild as HTMLElement, strings.reviewDoneByYou);
+  };
+
+  const decisions: HTMLElement = choices(
     strings.reviewDone,
     panel.callButton(isHeld ? strings.approve : strings.keep, decide("approve")),
     panel.callButton(isHeld ? strings.deny : strings.delete, decide("deny"), "danger"),

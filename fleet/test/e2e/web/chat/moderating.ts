@@ -134,14 +134,18 @@ export const moderating: Scenarios = {
 
     // Nor must a decided one.
     await viewer.click("Delete", "stink");
-    await viewer.sees("review-item", /stink.*Decided/);
+    await viewer.sees("review-item", /stink.*Decided by you/);
     assert.deepEqual(await viewer.locate("Approve", "maps"), before);
     await viewer.inspect("review-decided");
 
-    for (const [text, decision] of Object.entries({ spam: "Deny", maps: "Approve", coins: "Deny" })) {
+    for (const [text, decision] of Object.entries({ spam: "Deny", maps: "Approve" })) {
       await viewer.click(decision, text);
-      await viewer.sees("review-item", new RegExp(`${text}.*Decided`));
+      await viewer.sees("review-item", new RegExp(`${text}.*Decided by you`));
     }
+
+    const asColleague = await server.join(room, { ...mia, id: "max", name: "Max" });
+    for await (const { id } of asColleague.review()) await asColleague.moderate({ action: "deny", item: id });
+    await viewer.sees("review-item", /coins.*Decided elsewhere/);
     await viewer.sees("panel", "Nothing is waiting");
     await viewer.click("Hide decided");
     await viewer.doesNotSee("review-item");
