@@ -26,8 +26,10 @@ export class Connection implements Link {
   oldSession?: Session;
   actingUser?: string;
   isSignedOut = false;
-  /** The application has called `reconnect()`, and no connection, failure or token of the same user has followed yet. */
+  /** The application has called `reconnect()`, and neither a connection nor a sign-out has followed yet. */
   private userMayChange = false;
+  /** The latest token since `reconnect()` is that of the previous user, and no edge has refused it. */
+  private hasSameUsersToken = false;
   /** The resume token, which lets the next connection continue as this client. */
   resume?: string;
   readonly log?: Log;
@@ -119,6 +121,7 @@ export class Connection implements Link {
     this.endedBy = undefined;
     this.actingUser = undefined;
     this.userMayChange = true;
+    this.hasSameUsersToken = false;
 
     this.stop({ phase: "connecting" });
     // This tells the token function not to return its cached token.
@@ -136,7 +139,7 @@ export class Connection implements Link {
 
     this.endedBy = error;
     this.stop({ phase: "closed", error });
-    if (this.userMayChange || error.code === "token_refused") this.signOut();
+    if (this.userMayHaveLeft || error.code === "token_refused") this.signOut();
 
     this.outbox.fail(error);
     this.calls.fail(error);
@@ -144,6 +147,10 @@ export class Connection implements Link {
     this.tick();
 
     if (error.code !== "closed") warn(error);
+  }
+
+  private get userMayHaveLeft(): boolean {
+    return this.userMayChange && !this.hasSameUsersToken;
   }
 
   private signOut(): void {
@@ -210,7 +217,7 @@ export class Connection implements Link {
   private async open(session: Session, endpoint: string): Promise<void> {
     const token = await this.tokens.get();
     const user = userOf(token);
-    if (user && user === this.state.user && !session.endedAt) this.userMayChange = false;
+    if (!session.endedAt) this.hasSameUsersToken = !!user && user === this.state.user;
 
     session.open(this.options.WebSocket ?? optionalWebSocket(), endpoint, {
       token,
@@ -320,6 +327,7 @@ export class Connection implements Link {
     const delay = this.dialer.failed(session, error, !!this.session, hint);
     this.tokens.drop();
     this.tokens.refused ||= needsNewToken(error);
+    if (rulesOutToken(error)) this.hasSameUsersToken = false;
 
     if (!this.session) {
       const cannotRenew = needsNewToken(error) && typeof this.options.token === "string";
@@ -328,7 +336,7 @@ export class Connection implements Link {
       const isFirstAttempt = !this.state.endpoint && this.dialer.failures === 1;
       if (isFirstAttempt) warn(error);
       this.setState({ phase: "waiting", error, retryAt: Date.now() + delay });
-      if (this.userMayChange) this.signOut();
+      if (this.userMayHaveLeft) this.signOut();
     }
     this.tick();
   }

@@ -90,7 +90,7 @@ export interface Client {
   /**
    * Reconnects with a new token. Call it when the user signs in, or their name or permissions change. It also restarts a client
    * that an error has closed. If the token is another user's, the rooms' lists are loaded anew, unless both may only read.
-   * If the attempt fails, the lists are empty until a later one succeeds, unless its token was the same user's.
+   * If the attempt fails, the lists are empty until a later one succeeds, unless its token was the same user's and was not refused.
    */
   reconnect(): void;
   /** Closes the client permanently. Pending publishes are rejected with the code `closed`. */

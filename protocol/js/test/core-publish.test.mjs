@@ -308,6 +308,33 @@ test("a failed reconnect() leaves the list alone if the new token is the same us
   assert.equal(phone.room.messages.length, 0);
 });
 
+test("a failed reconnect() hides the list if the edge refuses the same user's token", async (t) => {
+  const world = setup(t);
+  const phone = phoneOf(world, true);
+  await phone.start();
+  await phone.room.publish("hello");
+
+  world.server.refuse("connect", "unauthenticated");
+  await phone.signIn("ada");
+
+  assert.equal(phone.client.state.error.code, "unauthenticated");
+  assert.deepEqual(phone.room.messages, []);
+});
+
+test("a failed reconnect() hides the list once a later attempt has another user's token", async (t) => {
+  const world = setup(t);
+  const phone = phoneOf(world, true);
+  await phone.start();
+  await phone.room.publish("hello");
+
+  phone.setOnline(false);
+  await phone.signIn("ada");
+  phone.user = "bob";
+  await world.pass(5000);
+
+  assert.deepEqual(phone.room.messages, []);
+});
+
 test("what a reopened page writes without a connection survives the next reload", async (t) => {
   const { server, client, pass } = setup(t);
   let saved = JSON.stringify(["ada", null, []]);
