@@ -182,10 +182,8 @@ export class Outbox {
     for (const publish of this.pending) publish.fail(error);
   }
 
-  /** The pending publishes that a room's list may show. */
-  shownIn(room: string): Publish[] {
-    const isPreviousUsers = ({ user }: Publish) => this.link.isSignedOut && user !== undefined;
-    return [...this.pending].filter((publish) => publish.room === room && !isPreviousUsers(publish));
+  pendingIn(room: string): Publish[] {
+    return [...this.pending].filter((publish) => publish.room === room);
   }
 
   /** Sets the user of the publishes that have none yet. */

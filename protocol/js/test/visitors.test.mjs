@@ -214,6 +214,34 @@ test("a stored message does not stay in the list of another user", async (t) => 
   assert.deepEqual(room.messages, []);
 });
 
+for (const [user, offlineFor, want] of [
+  ["eve", 100, []],
+  ["eve", 40_000, []],
+  ["ada", 100, ["sent"]],
+  ["ada", 40_000, ["failed"]],
+]) {
+  test(`a stored message is hidden until its author has joined: ${user}, ${offlineFor} ms offline`, async (t) => {
+    const { server, client, pass } = setup(t);
+    const publish = { room: "lobby", key: "k", text: "unsent by ada" };
+    const saved = JSON.stringify(["ada", null, [[publish, Date.now() + 30_000]]]);
+    const storage = { getItem: () => saved, setItem() {}, removeItem() {} };
+
+    server.down(url);
+    const reopened = client(user, { storage });
+    const room = reopened.room("lobby");
+    await pass(offlineFor);
+    assert.deepEqual(room.messages, []);
+
+    server.up(url);
+    reopened.wake();
+    await pass(5000);
+    assert.deepEqual(
+      room.messages.map(({ status }) => status),
+      want,
+    );
+  });
+}
+
 test("a track drops the previous user's comments, which may be shadowed", async (t) => {
   const { client, pass } = setup(t);
   let user = "ada";

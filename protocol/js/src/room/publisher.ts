@@ -6,7 +6,7 @@ import type { Ack, Draft, PublishOptions } from "../types.js";
 import type { MessageList } from "./list.js";
 
 export class Publisher<T> {
-  /** The authors of the lines that have failed without a connection since the last join, by key. */
+  /** The authors of the lines that were restored or have failed without a connection since the last join, by key. */
   private readonly offlineAuthors = new Map<string, string | undefined>();
 
   constructor(
@@ -22,15 +22,34 @@ export class Publisher<T> {
     return publish.outcome;
   }
 
-  /** Shows the publishes from before the list began, such as those of the previous page load. */
-  showPending(): void {
-    for (const publish of this.outbox.shownIn(this.room)) this.show(publish);
+  /** Lists the publishes from before the room was opened, such as those of the previous page load. */
+  open(): void {
+    // These are listed but concealed, so that their author learns of a failure after the next join.
+    const concealed = this.outbox.pendingIn(this.room).filter((publish) => this.mayBeAnotherUsers(publish));
+    for (const publish of concealed) {
+      this.show(publish);
+      this.offlineAuthors.set(publish.key, publish.user);
+    }
+    if (concealed.length > 0) this.list.lines.conceal();
+
+    this.showPending();
   }
 
-  /** Removes the failed lines of other users. The room knows nothing of a user who came and went without a connection. */
+  /** Shows the pending publishes that the present user may see. */
+  showPending(): void {
+    for (const publish of this.outbox.pendingIn(this.room)) if (!this.mayBeAnotherUsers(publish)) this.show(publish);
+  }
+
+  /** Removes the unsent lines of other users. The room knows nothing of a user who came and went without a connection. */
   joined(): void {
     for (const [key, author] of this.offlineAuthors) if (author && author !== this.link.state.user) this.list.discard(key);
     this.offlineAuthors.clear();
+  }
+
+  /** Whether the publish has an author, but no connection has told who has the device now. */
+  private mayBeAnotherUsers({ user }: Publish): boolean {
+    const { isSignedOut, actingUser } = this.link;
+    return user !== undefined && (isSignedOut || actingUser === undefined);
   }
 
   private show(publish: Publish): void {

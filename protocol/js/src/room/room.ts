@@ -84,7 +84,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   open(): void {
     this.connection.rooms.set(this.name, this);
-    this.publisher.showPending();
+    this.publisher.open();
     if (this.connection.endedBy) this.ended(this.connection.endedBy);
     this.membership.join();
     this.connection.tick();
