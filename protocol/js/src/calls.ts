@@ -3,7 +3,7 @@
 import { maxPagesInFlight } from "./bounds.js";
 import { after, backOff, type Due } from "./clock.js";
 import { aborted, type Deadline, onAbort, timedOut } from "./deadline.js";
-import { type BarrageError, userChanged, withDetails } from "./errors.js";
+import { authorUnknown, type BarrageError, userChanged, withDetails } from "./errors.js";
 import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { type Link, offlineCause } from "./link.js";
@@ -88,9 +88,12 @@ export class Calls {
     for (const call of this.pending) this.giveUp(call, error);
   }
 
-  /** Sets the user of the calls that have none yet. */
+  /** Sets the user of the calls that have none yet. Without one they fail, except for page reads. */
   attribute(user?: string): void {
-    for (const call of this.pending) call.user ??= user;
+    for (const call of this.pending) {
+      call.user ??= user;
+      if (call.user === undefined && !isPage(call)) this.giveUp(call, authorUnknown());
+    }
   }
 
   /**

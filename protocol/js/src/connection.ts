@@ -28,8 +28,7 @@ export class Connection implements Link {
   isSignedOut = false;
   /** The application has called `reconnect()`, and neither a connection nor a sign-out has followed yet. */
   private userMayChange = false;
-  /** The latest token since `reconnect()` is that of the previous user, and no edge has refused it. */
-  private hasSameUsersToken = false;
+  tokenUser?: string;
   /** The resume token, which lets the next connection continue as this client. */
   resume?: string;
   readonly log?: Log;
@@ -61,8 +60,9 @@ export class Connection implements Link {
     });
   }
 
-  get lastNamedUser(): string | undefined {
-    return userOf(this.tokens.latest) ?? this.state.user;
+  /** Whether `reconnect()` or a sign-out has put in doubt that `state.user` still has the device. */
+  get isUserInDoubt(): boolean {
+    return this.userMayChange || this.isSignedOut;
   }
 
   time(): number {
@@ -115,13 +115,13 @@ export class Connection implements Link {
     if (this.endedBy?.code === "closed") return;
 
     // Only what the application does from now on belongs to whoever connects next.
-    this.outbox.attribute(this.lastNamedUser);
-    this.calls.attribute(this.lastNamedUser);
+    this.outbox.attribute(this.tokenUser);
+    this.calls.attribute(this.tokenUser);
 
     this.endedBy = undefined;
     this.actingUser = undefined;
+    this.tokenUser = undefined;
     this.userMayChange = true;
-    this.hasSameUsersToken = false;
 
     this.stop({ phase: "connecting" });
     // This tells the token function not to return its cached token.
@@ -150,7 +150,7 @@ export class Connection implements Link {
   }
 
   private get userMayHaveLeft(): boolean {
-    return this.userMayChange && !this.hasSameUsersToken;
+    return this.userMayChange && !(this.tokenUser && this.tokenUser === this.state.user);
   }
 
   private signOut(): void {
@@ -216,8 +216,7 @@ export class Connection implements Link {
 
   private async open(session: Session, endpoint: string): Promise<void> {
     const token = await this.tokens.get();
-    const user = userOf(token);
-    if (!session.endedAt) this.hasSameUsersToken = !!user && user === this.state.user;
+    if (!session.endedAt) this.tokenUser = userOf(token);
 
     session.open(this.options.WebSocket ?? optionalWebSocket(), endpoint, {
       token,
@@ -327,7 +326,7 @@ export class Connection implements Link {
     const delay = this.dialer.failed(session, error, !!this.session, hint);
     this.tokens.drop();
     this.tokens.refused ||= needsNewToken(error);
-    if (rulesOutToken(error)) this.hasSameUsersToken = false;
+    if (rulesOutToken(error)) this.tokenUser = undefined;
 
     if (!this.session) {
       const cannotRenew = needsNewToken(error) && typeof this.options.token === "string";

@@ -15,8 +15,8 @@ export interface Link {
   readonly oldSession?: Session;
   /** The user in whose name the application acts. Unknown before the first connection, and after `reconnect()`. */
   readonly actingUser?: string;
-  /** The user of the latest token, or else of the latest connection. Without a connection, nothing says more. */
-  readonly lastNamedUser?: string;
+  /** The user of the latest attempt's token, unless an edge has refused it, or `reconnect()` was called since. */
+  readonly tokenUser?: string;
   /** The previous user may have left, and no connection can tell who has the device now. */
   readonly isSignedOut?: boolean;
   readonly log?: Log;

@@ -5,7 +5,7 @@ import { randomKey, size, toBase64 } from "./bytes.js";
 import { checkCallOptions, checkedDraft, checkString } from "./check.js";
 import { backOff, between, type Due, now } from "./clock.js";
 import { aborted, type Deadline, deadlineOf, onAbort, timedOut } from "./deadline.js";
-import { BarrageError, temporary, userChanged, withDetails } from "./errors.js";
+import { authorUnknown, BarrageError, temporary, userChanged, withDetails } from "./errors.js";
 import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { maxClientFrame, maxPublishTimeout } from "./limits.js";
@@ -186,9 +186,12 @@ export class Outbox {
     return [...this.pending].filter((publish) => publish.room === room);
   }
 
-  /** Sets the user of the publishes that have none yet. */
+  /** Sets the user of the publishes that have none yet. Without one they fail, because they must not go out as another's. */
   attribute(user?: string): void {
-    for (const publish of this.pending) publish.user ??= user;
+    for (const publish of this.pending) {
+      publish.user ??= user;
+      if (publish.user === undefined) publish.fail(authorUnknown());
+    }
   }
 
   /** One user's messages are never published in the name of another. */

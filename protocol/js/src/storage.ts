@@ -22,16 +22,14 @@ export function save(options: ClientOptions, connection: Connection, resume?: st
   withStorage(options, (storage, name) => {
     storage.removeItem(name); // leave no stale state behind if the new state does not fit
 
-    const { lastNamedUser, outbox, state } = connection;
-    const saved: Saved = [
-      state.user ?? null,
-      resume ?? null,
-      [...outbox.pending].map(({ encoded, deadline, user }) => [
-        encoded,
-        Date.now() + deadline.at - now(),
-        user ?? lastNamedUser,
-      ]),
-    ];
+    const { outbox, state, tokenUser, isUserInDoubt } = connection;
+    const publishes: SavedPublish[] = [];
+    for (const { encoded, deadline, user = tokenUser } of outbox.pending) {
+      // Without an author, a publish counts as the stored user's.
+      if (user || !isUserInDoubt) publishes.push([encoded, Date.now() + deadline.at - now(), user]);
+    }
+
+    const saved: Saved = [state.user ?? null, resume ?? null, publishes];
     storage.setItem(name, JSON.stringify(saved));
   });
 }

@@ -456,10 +456,10 @@ test("after a sign-out without a network, the draft and the notice are hidden", 
 });
 
 for (const [next, want] of [
-  ["ada", ["hello"]],
-  ["bob", []],
+  ["ada", "hello"],
+  ["bob", ""],
 ]) {
-  test(`a message of ada between two calls of reconnect() is sent only for her, when ${next} connects`, async (t) => {
+  test(`a message of ada between two calls of reconnect() leaves "${want}" in the input of ${next}`, async (t) => {
     const server = serve(t);
     let user = "ada";
     const chat = await mount({ token: () => user });
@@ -471,16 +471,12 @@ for (const [next, want] of [
     chat.reconnect();
     await until(() => sent(server, "join").length > 1 && !textOf(chat, "status").includes("onnecting"));
 
-    assert.deepEqual(
-      sent(server, "publish").map(({ text }) => text),
-      want,
-    );
-    assert.equal(inputOf(chat).value, "");
-    assert.equal(textOf(chat, "notice"), "");
+    assert.equal(inputOf(chat).value, want);
+    assert.equal(textOf(chat, "notice").includes("not sent"), want !== "");
   });
 }
 
-test("a refused message from during a sign-out returns to the input, and not to the list", async (t) => {
+test("a message that fails during a sign-out returns to the input, and not to the list", async (t) => {
   const server = serve(t);
   server.room("lobby").publish("earlier", "bob");
   let isOffline = false;
@@ -493,10 +489,9 @@ test("a refused message from during a sign-out returns to the input, and not to 
   pressEnter(chat);
   await until(() => textOf(chat, "text") === "hello");
 
-  server.refuse("publish", "blocked");
   isOffline = false;
   chat.reconnect();
-  await until(() => textOf(chat, "text").includes("earlier") && inputOf(chat).value);
+  await until(() => textOf(chat, "text").includes("earlier"));
 
   assert.equal(textOf(chat, "text"), "earlier");
   assert.equal(inputOf(chat).value, "hello");

@@ -209,19 +209,21 @@ const senders = (server) => server.room("lobby").messages.map(({ sender, text })
 
 // The first user connects, unless it is "-". The second one writes without a network, and the third one connects.
 const handovers = [
-  { users: ["ada", "ada", "ada"], isSent: true },
-  { users: ["-", "ada", "ada"], isSent: true },
-  { users: ["ada", "bob", "eve"], isSent: false },
-  { users: ["ada", "ada", "eve"], isSent: false },
-  { users: ["ada", "zoë~~~", "zoë~~~"], isSent: true, needsTokens: true },
-  { users: ["ada", "bob", "ada"], isSent: false, needsTokens: true },
-  { users: ["-", "ada", "eve"], isSent: false, needsTokens: true },
+  ["ada", "ada", "ada"],
+  ["-", "ada", "ada"],
+  ["ada", "zoë~~~", "zoë~~~"],
+  ["ada", "bob", "eve"],
+  ["ada", "ada", "eve"],
+  ["ada", "bob", "ada"],
+  ["-", "ada", "eve"],
 ];
 
-for (const { users, isSent, needsTokens } of handovers) {
+for (const users of handovers) {
   const [first, writer, last] = users;
 
-  for (const hasTokensOffline of needsTokens ? [true] : [true, false]) {
+  for (const hasTokensOffline of [true, false]) {
+    // Without a token, nothing tells these cases apart.
+    const isSent = hasTokensOffline && writer === last;
     const circumstances = `${users.join(", ")}, ${hasTokensOffline ? "with" : "without"} tokens`;
 
     const goOffline = async (phone) => {
@@ -245,7 +247,13 @@ for (const { users, isSent, needsTokens } of handovers) {
       assert.deepEqual(senders(world.server), isSent ? [`${writer}: hello`] : []);
       assert.equal((await published)?.code === "user_changed", !isSent);
       assert.equal((await reported)?.code === "user_changed", !isSent);
-      assert.equal(phone.room.messages.length, isSent ? 1 : 0);
+
+      // The text of an unknown author is kept, unless the user is known to have changed.
+      const isKept = !hasTokensOffline && [last, "-"].includes(first);
+      assert.deepEqual(
+        phone.room.messages.map(({ status }) => status),
+        isSent ? ["sent"] : isKept ? ["failed"] : [],
+      );
     });
 
     test(`a stored message is sent only for its author: ${circumstances}`, async (t) => {
@@ -271,6 +279,20 @@ for (const { users, isSent, needsTokens } of handovers) {
     });
   }
 }
+
+test("wake() retries for the same user, and loses nothing", async (t) => {
+  const world = setup(t);
+  const phone = phoneOf(world, false);
+  phone.setOnline(false);
+  await phone.start();
+  outcome(phone.room.publish("hello"));
+
+  phone.setOnline(true);
+  phone.client.wake();
+  await world.pass(200);
+
+  assert.deepEqual(senders(world.server), ["ada: hello"]);
+});
 
 test("a failed line of a user who never connected does not return with the previous user", async (t) => {
   const world = setup(t);

@@ -136,7 +136,7 @@ test("a user whose reconnect() has failed gets the whole list back, with what wa
       ["sent", "sent"],
       ["failed before", "failed"],
       ["failed meanwhile", "failed"],
-      ["between two calls", "sent"],
+      ["between two calls", "failed"],
     ],
   );
 });

@@ -246,7 +246,8 @@ export class Composer {
     published.catch((error: BarrageError) => {
       if (error.code === "held") return notice.inform(strings.held);
 
-      const hasAuthorLeft = error.code === "user_changed";
+      // This code does not prove that the user has changed: a site may call `reconnect()` twice for the same one.
+      const hasAuthorLeft = error.code === "user_changed" && (!author || author !== draft.author);
 
       // In front of a command, the text would turn the command into a message. So it stays in the list.
       if (!hasAuthorLeft && commandIn(draft.value.text) !== undefined) return;

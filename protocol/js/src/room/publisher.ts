@@ -63,10 +63,11 @@ export class Publisher<T> {
       (error: BarrageError) => {
         const isEmpty = !draft.text && !draft.kind && !draft.data;
         const wasWithdrawn = error.code === "aborted" && error.outcome === "not_sent";
-        if (isEmpty || wasWithdrawn || error.code === "user_changed") list.discard(key);
+        const isAnotherUsers = error.code === "user_changed" && publish.user !== undefined;
+        if (isEmpty || wasWithdrawn || isAnotherUsers) list.discard(key);
         else list.failed(key, error);
 
-        if (!link.session) this.offlineAuthors.set(key, publish.user ?? link.lastNamedUser);
+        if (!link.session) this.offlineAuthors.set(key, publish.user ?? link.tokenUser ?? link.state.user);
         if (isEmpty && error.code === "malformed") warn(error); // the list has no entry that would show the error
       },
     );
