@@ -138,8 +138,8 @@ func (obs *observer) read(ctx context.Context, row *ClusterStatus, moved []rollo
 		reading.Commit = moved[i].Commit
 		reading.Before = moved[i].Before
 		reading.Hurry = moved[i].Hurry
-		isNewestWave := wave == moved[len(moved)-1].Wave // the others have passed, which a new process would not remember
-		reading.ChangesAPI = isNewestWave && obs.layouts[obs.base].ChangesServerAPI(obs.layouts[reading.Commit], row.Cluster)
+		reading.Passed = wave != moved[len(moved)-1].Wave
+		reading.ChangesAPI = obs.layouts[obs.base].ChangesServerAPI(obs.layouts[reading.Commit], row.Cluster)
 		reading.Phase = gate.Changed
 		if moved[i].Unsettled(row.Cluster, row.Parts) != "" {
 			reading.Phase = gate.Updating

@@ -50,7 +50,8 @@ type Reading struct {
 	Withdrawn string
 	Hurry     bool // the rollout goes back, so an older problem does not pause it
 
-	ChangesAPI bool // Commit gives back ends another route to the server API, and its wave has not passed yet
+	Passed     bool // a later wave has moved, which a new Judge could not know
+	ChangesAPI bool // Commit gives back ends another route to the server API
 
 	Unreachable bool // so its phase is a guess
 

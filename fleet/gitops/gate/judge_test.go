@@ -101,6 +101,50 @@ func TestLockoutFails(t *testing.T) {
 	}
 }
 
+// Four users are too few for the symptom locked_out, and the canary has its own issuer.
+func TestWaveWaitsForRefusedUsers(t *testing.T) {
+	waits := []string{"waits: ", "no user has got in since the wave"}
+	passed := []string{"passed: "}
+	refuseAll := func(w *world) {
+		w.eu.Users = 0
+		w.eu.BadToken = 1
+		w.eu.Replace()
+	}
+
+	for name, s := range map[string]scenario{
+		"all are refused":              {change: refuseAll, within: never, want: waits},
+		"the edges' clocks are behind": {before: func(w *world) { w.eu.ClockLag = 50 * time.Second }, change: refuseAll, within: never, want: waits},
+		"they give up": {within: never, want: waits, change: func(w *world) {
+			refuseAll(w)
+			w.at(every, func() { w.eu.BadToken = 0 })
+		}},
+		"one gets in and leaves": {within: olderPause + oneSoak, want: passed, change: func(w *world) {
+			refuseAll(w)
+			w.at(3*time.Minute, func() { w.eu.Users = 1 })
+			w.at(4*time.Minute, func() { w.eu.Users = 0 })
+		}},
+		"they have only left": {within: oneSoak, want: passed, change: func(w *world) {
+			w.eu.Users = 0
+			w.eu.Replace()
+		}},
+		"they leave edges that the wave has kept": {
+			before: func(w *world) { w.eu.BadToken = 1 }, change: func(w *world) { w.eu.Users = 0 }, within: oneSoak, want: passed,
+		},
+		"a bot in an empty region": {before: func(w *world) { w.eu.Users = 0 }, change: refuseAll, within: oneSoak, want: passed},
+		"it is intended":           {before: func(w *world) { w.rules.AllowLockout = true }, change: refuseAll, within: oneSoak, want: passed},
+		"the wave has passed":      {before: func(w *world) { w.passed = true }, change: refuseAll, within: oneSoak, want: passed},
+	} {
+		before := s.before
+		s.before = func(w *world) {
+			*w.eu = gatetest.Edges{Users: 4, Old: w.eu.Old}
+			if before != nil {
+				before(w)
+			}
+		}
+		t.Run(name, s.run)
+	}
+}
+
 func TestRefusedMessagesFail(t *testing.T) {
 	refused := []string{"failed: users' messages are refused", "symptom unheard"}
 	silence := func(w *world) {

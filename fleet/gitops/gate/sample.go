@@ -20,6 +20,8 @@ type Sample struct {
 	Counts      experience.Counts
 	Publishes   Messages
 
+	Refused float64 // connections, for their token or their origin. Expired tokens do not count
+
 	Requests float64 // that the server API has served
 
 	Service *Service // nil: the edge is too old to measure it

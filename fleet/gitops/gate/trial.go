@@ -30,6 +30,8 @@ const (
 	maxPause = time.Minute
 	// maxOlderPause is how long an older problem pauses a wave. It may hide harm, but it may also last until a later wave repairs it.
 	maxOlderPause = 5 * time.Minute
+	// maxClockSkew is how much too long an edge's uptime may seem, because its start is known by its own clock.
+	maxClockSkew = time.Minute
 )
 
 // A trial is the evaluation of one changed cluster.
@@ -52,6 +54,7 @@ type trial struct {
 	sharedSince time.Time // zero: no harm is being waited out
 	excused     string    // the harm that is being waited out, with its other cause
 
+	usersSeen    bool          // a user has been connected since the wave was ready
 	backEndsSeen bool          // the server API has served a request since the wave was ready
 	blockedFor   time.Duration // for how long harm has been waited out in total
 	disconnected persistence
@@ -86,6 +89,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 		t.oldEdgesAt = r.now
 	}
 
+	t.usersSeen = t.usersSeen || h.users > 0
 	t.notePeak(r, h)
 	if t.excused != "" {
 		t.blockedFor += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
@@ -298,9 +302,12 @@ func (t *trial) missing(r *round, h *history, p period, canary CanaryResult) str
 	tooFew := (rules.Errors > 0 || rules.Latency > 0) && publishes < minMessages
 	hasUsers := h.users > 0 || t.baselineOf(h.Cluster).Users > 0
 
+	// Until its wave has passed, a cluster must show that those who used it before still can.
+	needsCallers := !h.Passed && !rules.AllowLockout
+
 	// No edge can count a back end that does not reach it, and a canary cannot stand where the back ends are.
 	t.backEndsSeen = t.backEndsSeen || h.since(t.began).requests > 0
-	needsBackEnds := h.ChangesAPI && t.baselineOf(h.Cluster).BackEnds && !rules.AllowLockout
+	needsBackEnds := needsCallers && h.ChangesAPI && t.baselineOf(h.Cluster).BackEnds
 
 	switch {
 	case h.Err != nil && rules.hasBounds(): // without bounds, the right to read edges is optional
@@ -313,6 +320,8 @@ func (t *trial) missing(r *round, h *history, p period, canary CanaryResult) str
 		return fmt.Sprintf("%d of %d edges are disconnected from core", disconnected, len(h.Edges))
 	case needsBackEnds && !t.backEndsSeen:
 		return "the wave changes the route to the server API, and no back end has used it since"
+	case needsCallers && t.mayBeLockedOut(r, h):
+		return "no user has got in since the wave, and the new edges have refused tokens or origins"
 	case rules.Canary && !canary.Known && len(canary.Delays) == 0:
 		return canary.Figures
 	case tooFew && !rules.Canary:
@@ -321,6 +330,24 @@ func (t *trial) missing(r *round, h *history, p period, canary CanaryResult) str
 		return "measuring the service"
 	}
 	return ""
+}
+
+// mayBeLockedOut reports whether the cluster has lost all its users, and edges that began with the wave have refused clients.
+// A few users raise no symptom, and the canary has its own issuer. This is no proof, because the users may have left, and a
+// bot may have been refused.
+func (t *trial) mayBeLockedOut(r *round, h *history) bool {
+	before := t.baselineOf(h.Cluster)
+	if t.usersSeen || before.Users == 0 {
+		return false
+	}
+
+	sinceBaseline := r.now.Sub(time.UnixMilli(before.AtMs))
+	for _, sample := range h.Edges {
+		if sample.Uptime <= sinceBaseline+maxClockSkew && sample.Refused > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // figures describes the measurements for the rollout's record.

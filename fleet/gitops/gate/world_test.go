@@ -21,6 +21,7 @@ type world struct {
 	rules      gate.Rules
 	soak       time.Duration
 	hurry      bool
+	passed     bool
 	readErr    error             // of eu's edges
 	canary     gate.CanaryResult // its faults and delays
 	retryShare float64           // of the canary's messages
@@ -80,7 +81,7 @@ func (w *world) step() {
 
 	var readings []gate.Reading
 	for name, edges := range w.regions() {
-		reading := gate.Reading{Cluster: name, Region: name, Rules: w.rules, Phase: w.phases[name], Hurry: w.hurry}
+		reading := gate.Reading{Cluster: name, Region: name, Rules: w.rules, Phase: w.phases[name], Hurry: w.hurry, Passed: w.passed}
 		edges.Read(w.now, &reading)
 		if reading.Phase != gate.Unchanged {
 			reading.Commit = "commit of " + name

@@ -58,6 +58,7 @@ func readSample(text []byte, now time.Time) (gate.Sample, error) {
 	for _, code := range droppingCodes {
 		sample.Dropped += closed[code.Name()]
 	}
+	sample.Refused = closed[protocol.CloseUnauthenticated.Name()] + page.byLabel("barrage_edge_handshakes_refused_total")["origin"]
 
 	// The edge's clock may be ahead of ours.
 	if started := page.sum("process_start_time_seconds"); started > 0 {

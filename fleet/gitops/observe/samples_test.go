@@ -45,6 +45,8 @@ barrage_edge_closed_total{reason="overloaded"} 6
 barrage_edge_closed_total{reason="unauthenticated"} 7
 barrage_edge_closed_total{reason="token_expired"} 11
 barrage_edge_closed_total{reason="address_limit"} 12
+# TYPE barrage_edge_handshakes_refused_total counter
+barrage_edge_handshakes_refused_total{reason="origin"} 2
 # TYPE barrage_edge_publish_seconds histogram
 barrage_edge_publish_seconds_bucket{le="0.01"} 8
 barrage_edge_publish_seconds_bucket{le="+Inf"} 10
@@ -54,7 +56,7 @@ barrage_edge_publish_seconds_count 10
 
 func TestEdgeMetricsAreRead(t *testing.T) {
 	want := gate.Sample{
-		Uptime: time.Minute, Connections: 3, Dropped: 7,
+		Uptime: time.Minute, Connections: 3, Dropped: 7, Refused: 9,
 		Counts: experience.Counts{
 			Connects: 20, Shed: 6, Failed: 3,
 			Acks: experience.Histogram{0: 8, experience.NumBuckets - 1: 2},

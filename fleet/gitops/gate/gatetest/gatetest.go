@@ -25,6 +25,7 @@ type Edges struct {
 
 	Problems   []problem.Item // that the cluster lists
 	CrashEvery time.Duration  // 0: their containers do not restart
+	ClockLag   time.Duration  // their clocks are this far behind
 	OldEdges   bool           // those that a wave replaces are still stopping
 
 	// Events per second.
@@ -32,6 +33,7 @@ type Edges struct {
 	Slow     int // those that take 2 s
 	Failed   int
 	Dropped  int // connections
+	BadToken int // connections that are refused for their tokens
 	Canary   int // the canary's messages
 	BackEnd  int // messages of the server API, which the measure of service counts as one sender's
 
@@ -49,6 +51,7 @@ type process struct {
 	canary   uint64
 	backEnd  uint64 // without those that counts has
 	dropped  int
+	badToken int
 	requests int
 	judge    experience.Judge
 
@@ -75,6 +78,7 @@ func (e *Edges) Advance(duration time.Duration) {
 			e.counts.Acks[0]++
 		}
 		e.dropped += e.Dropped
+		e.badToken += e.BadToken
 		if e.Old || e.uptime%reportInterval != 0 {
 			continue
 		}
@@ -131,7 +135,7 @@ func (e *Edges) samples() map[string]gate.Sample {
 	all.Acks[0] += e.canary + e.backEnd
 
 	sample := gate.Sample{
-		Uptime:       max(e.uptime, time.Second),
+		Uptime:       max(e.uptime+e.ClockLag, time.Second),
 		Disconnected: e.Disconnected,
 		Drained:      e.Drained,
 		Connections:  float64(e.Users),
@@ -139,6 +143,7 @@ func (e *Edges) samples() map[string]gate.Sample {
 		Counts:       all,
 		Publishes:    messages(all),
 		Requests:     float64(e.requests),
+		Refused:      float64(e.badToken),
 	}
 	if e.Canary > 0 {
 		sample.Connections += 2
