@@ -31,7 +31,7 @@ type historyRow struct {
 }
 
 func history(ctx context.Context, c *cli.Call, o *remote) error {
-	f, err := read(c)
+	f, err := o.readOrRunning(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -91,17 +91,17 @@ func timeline(stdout io.Writer, list []historyRow, pauseReason string) error {
 }
 
 // readWithReason returns the fleet file, and the reason in the arguments after it.
-func readWithReason(c *cli.Call) (f *spec.Fleet, reason string, err error) {
+func (o remote) readWithReason(ctx context.Context, c *cli.Call) (f *spec.Fleet, reason string, err error) {
 	reason = strings.TrimSpace(strings.Join(c.Args[1:], " "))
 	if reason == "" {
 		return nil, "", ops.Usagef("REASON is empty; say why, for the commit message")
 	}
-	f, err = read(c)
+	f, err = o.readOrRunning(ctx, c)
 	return f, reason, err
 }
 
 func pause(ctx context.Context, c *cli.Call, o *remote) error {
-	f, why, err := readWithReason(c)
+	f, why, err := o.readWithReason(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func pause(ctx context.Context, c *cli.Call, o *remote) error {
 }
 
 func resume(ctx context.Context, c *cli.Call, o *remote) error {
-	f, err := read(c)
+	f, err := o.readOrRunning(ctx, c)
 	if err != nil {
 		return err
 	}

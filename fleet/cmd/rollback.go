@@ -20,9 +20,16 @@ type rollbackFlags struct {
 func (o *rollbackFlags) Validate() error { return checkEvery(o.Every) }
 
 func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
-	f, why, err := readWithReason(c)
+	f, why, err := o.Plan.Remote.readWithReason(ctx, c)
 	if err != nil {
 		return err
+	}
+
+	// A rollback also renders the fleet file, which finds further mistakes.
+	if _, mistake := renderFiles(f); mistake != nil {
+		if f, err = o.Plan.Remote.runningInstead(ctx, c, mistake); err != nil {
+			return err
+		}
 	}
 
 	back := &controller.Rollback{

@@ -72,6 +72,9 @@ func (o *statusFlags) readReport(ctx context.Context, f *spec.Fleet, r *controll
 
 func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 	f, err := read(c)
+	if err != nil && o.Wait == 0 { // with --wait, success means that this very file runs
+		f, err = remote{}.runningInstead(ctx, c, err)
+	}
 	if err != nil {
 		return err
 	}

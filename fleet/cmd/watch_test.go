@@ -154,6 +154,44 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 	}
 }
 
+// A mistake in the newest fleet file must not keep an operator from stopping or undoing a rollout.
+func TestEmergencyWithInvalidFleetFile(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.edit(next, "1.5.0")
+	if _, err := w.run("rollout"); err != nil {
+		t.Fatal(err)
+	}
+	valid := w.text()
+
+	// Without its Git settings, the file does not say which fleet is meant.
+	for _, text := range []string{"{", strings.Replace(valid, "  url: ", "  ulr: ", 1)} {
+		w.save(text)
+		_, err := w.run("pause", "a match is on")
+		wantError(t, err, "pass an earlier version of the file")
+	}
+
+	w.save(strings.Replace(valid, "name: live", "name: live\nnamespac: x", 1))
+	for _, args := range [][]string{{"pause", "a match is on"}, {"history"}, {"resume"}} {
+		if _, err := w.run(args[0], args[1:]...); err != nil {
+			t.Errorf("%s: %v", args[0], err)
+		}
+	}
+
+	// A script that waits for this file to run must not be told about another one.
+	_, err := run(t, "status", w.desc, "--kubeconfig", w.kubeconfig, "--wait", "1s")
+	wantError(t, err, "did you mean namespace?")
+
+	// This mistake shows only when the processes check their settings.
+	w.save(strings.Replace(valid, "\nedge:\n", "\nedge:\n  config: {no_such_key: 1}\n", 1))
+	_, err = run(t, "validate", w.desc)
+	wantError(t, err, "no_such_key")
+	if _, err := w.run("rollback", "it is ugly"); err != nil {
+		t.Errorf("rollback: %v", err)
+	}
+	wantEqual(t, "the image of ap-1", w.runs("ap-1"), good)
+}
+
 // Before a rollback, the core nodes are queried for their level: the previous version
 // must be able to read their data.
 func TestRollbackBelowLevelIsRefused(t *testing.T) {

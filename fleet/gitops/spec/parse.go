@@ -73,6 +73,13 @@ func Decode(name string, text []byte) (*Fleet, error) {
 	return &f, nil
 }
 
+// DecodeGit returns as much of the section git as can be read from a fleet file with mistakes.
+func DecodeGit(text []byte) Git {
+	f := Defaults()
+	_, _ = config.ParseYAML("", text, &f) // it goes on after a wrong key or value
+	return f.Git
+}
+
 // fill sets the values that follow from other ones.
 func fill(f *Fleet) {
 	for _, w := range f.Waves {
