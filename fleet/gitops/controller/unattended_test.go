@@ -242,3 +242,22 @@ func TestGoodImageOutlastsOtherTrouble(t *testing.T) {
 		})
 	}
 }
+
+// The rollback of a first fix cannot end if it restores a version that is broken.
+func TestSecondFixDoesNotWaitForBrokenVersion(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.editStatus = func(row *ClusterStatus) {
+			row.Parts[0].Ready = false
+			row.Parts[0].Failed = true
+		}
+		u.merge(d)
+		u.until("moved to")
+
+		d.image = u.newImage("")
+		u.merge(d)
+		u.pass(5 * time.Minute)
+
+		u.wantCommits("1.0.2 for wave 1", 1)
+	})
+}

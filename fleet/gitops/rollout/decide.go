@@ -44,8 +44,12 @@ func (p Plan) unmoved(wave int, moved []Moved) []string {
 // mayRepair reports whether the next wave may repair a failing part. That is so for a first wave, for a return, and for
 // a change that has repaired a cluster already. The moved waves must be healthy.
 func (p Plan) mayRepair(moved []Moved) bool {
-	hasRepaired := slices.ContainsFunc(moved, func(m Moved) bool { return len(m.FailingBefore) > 0 })
-	return len(moved) == 0 || p.Hurry || hasRepaired
+	return len(moved) == 0 || p.Hurry || anyFailedBefore(moved)
+}
+
+// anyFailedBefore reports whether a part was failing in one of the moved clusters before its wave.
+func anyFailedBefore(moved []Moved) bool {
+	return slices.ContainsFunc(moved, func(m Moved) bool { return len(m.FailingBefore) > 0 })
 }
 
 // Moved is a commit that has moved a wave, or a part of it.

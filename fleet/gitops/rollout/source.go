@@ -66,7 +66,9 @@ func (r *Repo) Next(same SameFunc, now time.Time) (text []byte, rejected error) 
 
 	text = r.Describing(rec)
 	stillWanted, err := r.wants(text, same)
-	waitedEnough := rec.Restored && now.Sub(rec.Updated) > rollbackWait
+
+	// Clusters that were failing before the rollout will not become ready with the restored files.
+	waitedEnough := rec.Restored && (anyFailedBefore(rec.Moved) || now.Sub(rec.Updated) > rollbackWait)
 	if err == nil && (stillWanted || text == nil || waitedEnough) {
 		return r.Wanted()
 	}
