@@ -266,7 +266,13 @@ func takeDescriptors(t *testing.T, s *search, p *rig.Process) func() {
 	succeed(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &own))
 	limit := func(n uint64) {
 		// A process may change the limits of another one with the same user and group.
-		runTool(t, "", "setpriv", inGroup(s.net.group(p), "prlimit", "--pid", fmt.Sprint(p.PID()), fmt.Sprintf("--nofile=%d:", n))...)
+		args := inGroup(s.net.group(p), "prlimit", "--pid", fmt.Sprint(p.PID()), fmt.Sprintf("--nofile=%d:", n))
+		out, err := exec.CommandContext(t.Context(), "setpriv", args...).CombinedOutput()
+
+		// A core node that cannot open its files exits, and may do so just before the limit is lifted.
+		if err != nil && !p.Wait(time.Second) {
+			t.Fatalf("prlimit for %s: %v\n%s", p.Name, err, out)
+		}
 	}
 	limit(3)
 	return func() {
