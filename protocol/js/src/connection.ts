@@ -49,6 +49,8 @@ export class Connection implements Link {
   ) {
     this.log = debugLog(options.debug);
     this.tokens = new Tokens(options.token, () => this.time());
+    // A token is otherwise read only after discovery, which may be unreachable.
+    if (typeof options.token === "string") this.tokenUser = userOf(options.token);
     this.dialer = new Dialer(options, {
       newAttempt: () => this.newAttempt(),
       tick: () => this.tick(),

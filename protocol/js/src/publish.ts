@@ -36,8 +36,8 @@ export class Publish {
   draft: Draft = {};
   encoded: wire.Publish = {};
   deadline: Deadline = { at: 0 };
-  /** Who wrote it, if that is known yet. */
-  user?: string;
+  /** Who wrote it, if that is known yet. Null means that nothing can tell any more, as after a reload. */
+  user?: string | null;
   /** Sent and awaiting a reply. */
   inFlight = false;
   /** An earlier attempt may have reached the server. */
@@ -189,16 +189,16 @@ export class Outbox {
   /** Sets the user of the publishes that have none yet. Without one they fail, because they must not go out as another's. */
   attribute(user?: string): void {
     for (const publish of this.pending) {
-      publish.user ??= user;
-      if (publish.user === undefined) publish.fail(authorUnknown());
+      if (publish.user === undefined) publish.user = user ?? null;
+      if (publish.user === null) publish.fail(authorUnknown());
     }
   }
 
   /** One user's messages are never published in the name of another. */
   setUser(user: string): void {
+    this.attribute(user);
     for (const publish of this.pending) {
-      publish.user ??= user;
-      if (publish.user !== user) publish.fail(userChanged(publish.user, user));
+      if (publish.user !== user) publish.fail(userChanged(publish.user!, user));
     }
   }
 

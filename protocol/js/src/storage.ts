@@ -5,7 +5,10 @@ import type { Connection } from "./connection.js";
 import type * as wire from "./frames.js";
 import type { ClientOptions, Danmaku, Draft, StorageLike } from "./types.js";
 
-/** The stored form. Pages with older versions of the SDK read and write it too. `until` is in Unix milliseconds. */
+/**
+ * The stored form. Pages with older versions of the SDK read and write it too. `until` is in Unix milliseconds. Those versions
+ * write no `author`, and mean `user`. An `author` of null is unknown.
+ */
 type Saved = [user: string | null, resume: string | null, publishes: SavedPublish[]];
 type SavedPublish = [publish: wire.Publish, until: number, author?: string | null];
 
@@ -25,8 +28,8 @@ export function save(options: ClientOptions, connection: Connection, resume?: st
     const { outbox, state, tokenUser, isUserInDoubt } = connection;
     const publishes: SavedPublish[] = [];
     for (const { encoded, deadline, user = tokenUser } of outbox.pending) {
-      // Without an author, a publish counts as the stored user's.
-      if (user || !isUserInDoubt) publishes.push([encoded, Date.now() + deadline.at - now(), user]);
+      // The stored user may see the text of an unknown author, so it is left out if that user may have gone.
+      if (user || !isUserInDoubt) publishes.push([encoded, Date.now() + deadline.at - now(), user ?? null]);
     }
 
     const saved: Saved = [state.user ?? null, resume ?? null, publishes];
@@ -46,7 +49,7 @@ export function restore(options: ClientOptions, connection: Connection): void {
     connection.resume = resume ?? undefined;
     connection.state = { ...connection.state, user: user ?? undefined };
 
-    for (const [encoded, until, author] of publishes) {
+    for (const [encoded, until, author = user ?? undefined] of publishes) {
       const { room = "", key, text, kind, data, reply_to: replyTo, reply_epoch: replyEpoch, danmaku, traceparent } = encoded;
       const timeout = until - Date.now();
       if (!(timeout > 0)) continue; // after the timeout, the server may have forgotten the key
@@ -55,8 +58,8 @@ export function restore(options: ClientOptions, connection: Connection): void {
       const draft: Draft = { text, kind, replyTo, replyEpoch, traceparent, data: data ? fromBase64(data) : undefined };
       if (danmaku) draft.danmaku = { at, ...style } as Danmaku;
 
-      const publish = connection.outbox.add(room, draft, { key, timeout }, { maybeSent: true });
-      publish.user = author ?? user ?? undefined;
+      const publish = connection.outbox.add(room, draft, { key, timeout }, { maybeSent: author !== null });
+      publish.user = author;
     }
   });
 }

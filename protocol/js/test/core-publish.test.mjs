@@ -357,24 +357,114 @@ test("a failed reconnect() hides the list once a later attempt has another user'
   assert.deepEqual(phone.room.messages, []);
 });
 
+/** A storage that a page of `user` has left behind. `kill` ends a client as a phone ends an app in the background. */
+function storageOf(user) {
+  let saved = JSON.stringify([user, null, []]);
+  return {
+    getItem: () => saved,
+    setItem: (_, value) => (saved = value),
+    removeItem() {},
+    kill(client) {
+      client.background(true);
+      const savedInBackground = saved;
+      client.close();
+      saved = savedInBackground;
+    },
+  };
+}
+
 test("what a reopened page writes without a connection survives the next reload", async (t) => {
   const { server, client, pass } = setup(t);
-  let saved = JSON.stringify(["ada", null, []]);
-  const storage = { getItem: () => saved, setItem: (_, value) => (saved = value), removeItem() {} };
+  const storage = storageOf("ada");
 
-  server.down("ws://test/v1/ws");
-  const reopened = client("ada", { storage });
+  server.down(url);
+  const reopened = client(tokenOf("ada"), { storage });
   outcome(reopened.room("lobby").publish("from ada"));
-  reopened.background(true);
-  const savedInBackground = saved;
-  reopened.close();
+  storage.kill(reopened);
 
-  server.up("ws://test/v1/ws");
-  saved = savedInBackground;
-  client("ada", { storage });
+  server.up(url);
+  client(tokenOf("ada"), { storage });
   await pass(500);
 
-  assert.deepEqual(log(server), ["from ada"]);
+  assert.deepEqual(senders(server), ["ada: from ada"]);
+});
+
+test("a fixed token names the author while discovery is unreachable", async (t) => {
+  const { server, client, pass } = setup(t);
+  const storage = storageOf(null);
+  t.mock.method(globalThis, "fetch", () => Promise.reject(Error("offline")));
+
+  const offline = client(tokenOf("ada"), { storage, endpoints: undefined, discover: "http://test/v1/discover" });
+  outcome(offline.room("lobby").publish("from ada"));
+  await pass(100);
+  storage.kill(offline);
+
+  client(tokenOf("ada"), { storage });
+  await pass(500);
+
+  assert.deepEqual(senders(server), ["ada: from ada"]);
+});
+
+// Bob writes on a page that never connects. It is the first page, or follows that of `previous`.
+for (const [previous, hasTokensOffline, last, wantList] of [
+  [null, true, "bob", ["sent"]],
+  ["ada", true, "bob", ["sent"]],
+  ["ada", true, "ada", []],
+  [null, false, "bob", ["failed"]],
+  ["bob", false, "bob", ["failed"]],
+  ["ada", false, "ada", ["failed"]],
+  ["bob", false, "eve", []],
+]) {
+  const circumstances = `${previous}, bob, ${last}, ${hasTokensOffline ? "with" : "without"} tokens`;
+
+  for (const offlineReloads of [0, 1]) {
+    test(`a page that never connected sends nothing as another user: ${circumstances}, ${offlineReloads} more reloads`, async (t) => {
+      const world = setup(t);
+      const storage = storageOf(previous);
+      const phone = phoneOf(world, hasTokensOffline, { storage });
+      phone.user = "bob";
+      phone.setOnline(false);
+      await phone.start();
+      outcome(phone.room.publish("hello"));
+      storage.kill(phone.client);
+
+      phone.user = last;
+      for (let i = 0; i < offlineReloads; i++) {
+        await phone.start();
+        assert.deepEqual(phone.room.messages, []);
+        storage.kill(phone.client);
+      }
+
+      phone.setOnline(true);
+      await phone.start();
+      await world.pass(200);
+
+      assert.deepEqual(senders(world.server), wantList.includes("sent") ? ["bob: hello"] : []);
+      assert.deepEqual(
+        phone.room.messages.map(({ status }) => status),
+        wantList,
+      );
+    });
+  }
+}
+
+test("a stored message without a known author can be retried", async (t) => {
+  const world = setup(t);
+  const storage = storageOf("ada");
+  const phone = phoneOf(world, false, { storage });
+  phone.setOnline(false);
+  await phone.start();
+  outcome(phone.room.publish("hello"));
+  storage.kill(phone.client);
+
+  phone.setOnline(true);
+  await phone.start();
+  const [entry] = phone.room.messages;
+  assert.equal(entry.error.code, "user_changed");
+  assert.equal(entry.error.outcome, "not_sent");
+
+  await phone.room.retry(entry);
+  assert.deepEqual(senders(world.server), ["ada: hello"]);
 });
 
 test("setting the clock back does not change a publish's timeout", async (t) => {

@@ -28,7 +28,7 @@ export class Publisher<T> {
     const concealed = this.outbox.pendingIn(this.room).filter((publish) => this.mayBeAnotherUsers(publish));
     for (const publish of concealed) {
       this.show(publish);
-      this.offlineAuthors.set(publish.key, publish.user);
+      this.offlineAuthors.set(publish.key, publish.user ?? this.link.state.user);
     }
     if (concealed.length > 0) this.list.lines.conceal();
 
@@ -63,7 +63,7 @@ export class Publisher<T> {
       (error: BarrageError) => {
         const isEmpty = !draft.text && !draft.kind && !draft.data;
         const wasWithdrawn = error.code === "aborted" && error.outcome === "not_sent";
-        const isAnotherUsers = error.code === "user_changed" && publish.user !== undefined;
+        const isAnotherUsers = error.code === "user_changed" && publish.user !== null;
         if (isEmpty || wasWithdrawn || isAnotherUsers) list.discard(key);
         else list.failed(key, error);
 
