@@ -269,7 +269,8 @@ export class Connection implements Link {
     session.startedAt = now();
 
     this.dialer.succeeded(session, connected);
-    this.clockOffset = (connected.time ?? Date.now()) - now();
+    const clockOffset = connected.time === undefined ? 0 : connected.time - Date.now();
+    this.clockOffset = Date.now() + clockOffset - now();
     this.tokens.accepted(connected.expires);
     this.heartbeat.connected(session);
 
@@ -285,7 +286,7 @@ export class Connection implements Link {
     this.oldSession = this.session;
     this.session = session;
 
-    this.setState({ phase: "online", user, name, region, edge, endpoint: session.endpoint, features });
+    this.setState({ phase: "online", user, name, region, edge, endpoint: session.endpoint, features, clockOffset });
     for (const room of this.rooms.values()) room.connected();
     this.tick();
   }

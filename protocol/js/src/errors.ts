@@ -130,7 +130,10 @@ export const userChanged = (from: string, to: string) =>
   new BarrageError("user_changed", `The user changed from ${from} to ${to}`);
 
 export const authorUnknown = () =>
-  new BarrageError("user_changed", "reconnect() or a reload came before the author was known; to retry for the same user, call wake()");
+  new BarrageError(
+    "user_changed",
+    "The author was still unknown at a reconnect() or a reload, so try again. For the same user, call wake(), not reconnect()",
+  );
 
 /** The server's error for a command, or its reason for closing the connection. */
 interface Refusal {

@@ -121,6 +121,8 @@ export interface ConnectionState {
   readonly endpoint?: string;
   /** The additions to the protocol that the server can do now, such as `reply_to` and `clear`. It changes during an upgrade. */
   readonly features?: readonly string[];
+  /** The server's clock minus this device's, in milliseconds. Add it to `Date.now()` to compare that with a message's `time`. */
+  readonly clockOffset?: number;
 }
 
 /** Options of every call that waits for the server. Nothing is sent after the timeout has passed or the signal is aborted. */

@@ -85,6 +85,87 @@ test("a notice goes when it is retracted, is replaced, or ends", async (t) => {
   await until(() => textOf(chat, "announcement") === "");
 });
 
+test("deleting an event brings back the one that it replaced, as a newcomer would see it", async (t) => {
+  const { server, heard, publish } = serve(t);
+  const chat = await mount({ events: "events" });
+  await until(() => server.room("events").members.length === 1);
+
+  publish("events", "score", "1:0", { seconds: 600 });
+  const mistake = publish("events", "score", "11:0", { seconds: 600 });
+  await until(() => textOf(chat, "announcement") === "11:0");
+
+  server.room("events").retract(mistake);
+  await until(() => textOf(chat, "announcement") !== "11:0");
+  assert.equal(textOf(chat, "announcement"), "1:0");
+  assert.deepEqual(
+    heard.map(({ text, live }) => [text, live]),
+    [
+      ["1:0", true],
+      ["11:0", true],
+      ["1:0", false],
+    ],
+  );
+});
+
+test("clearing the room for events brings none back", async (t) => {
+  const { server, heard, publish } = serve(t);
+  const chat = await mount({ events: "events" });
+  await until(() => server.room("events").members.length === 1);
+  publish("events", "score", "1:0", { seconds: 600 });
+  publish("events", "score", "2:0", { seconds: 600 });
+  await until(() => textOf(chat, "announcement") === "2:0");
+
+  server.room("events").role("mia", "moderator");
+  const mia = createClient({ endpoints: endpoint, token: "mia" });
+  t.after(() => mia.close());
+  await mia.room("events").moderate({ action: "clear" });
+
+  await until(() => textOf(chat, "announcement") === "");
+  assert.equal(heard.length, 2);
+});
+
+/** Shifts all times that the server sends, so that this device's clock seems to be `ahead` of the server's. */
+function setClockAhead(server, ahead) {
+  globalThis.WebSocket = class extends server.WebSocket {
+    constructor(...parameters) {
+      super(...parameters);
+      let receive;
+      const shift = (frames) => frames.replace(/"time_ms":(\d+)/g, (_, time) => `"time_ms":${time - ahead}`);
+      Object.defineProperty(this, "onmessage", {
+        get: () => receive && (({ data }) => receive({ data: shift(data) })),
+        set(call) {
+          receive = call;
+        },
+      });
+    }
+  };
+}
+
+for (const minutes of [10, -10]) {
+  test(`events, paid messages and an overlay's lines last as long if the device's clock is off by ${minutes} minutes`, async (t) => {
+    const { server, publish } = serve(t);
+    const publishEarlier = (room, kind, text, value) => {
+      const now = Date.now();
+      const clock = t.mock.method(Date, "now", () => now - 120_000);
+      publish(room, kind, text, value);
+      clock.mock.restore();
+    };
+    publishEarlier("events", "status", "over", { seconds: 60 });
+    publishEarlier("events", "news", "current", { seconds: 300 });
+    publishEarlier("lobby", "highlight", "over", { label: "$1", seconds: 60 });
+    publish("lobby", "highlight", "current", { label: "$9", seconds: 300 });
+    setClockAhead(server, minutes * 60_000);
+
+    const chat = await mount({ events: "events", fade: "90" });
+    await until(() => server.room("events").members.length === 1 && textOf(chat, "text").includes("current"));
+    await until(() => textOf(chat, "announcement") === "current");
+    assert.equal(textOf(chat, "ticker"), "$9 sue current");
+
+    chat.overlay = true;
+    await until(() => textOf(chat, "text") === "current");
+  });
+}
+
 test("a closed notice stays closed in the next room", async (t) => {
   const { publish } = serve(t);
   publish("events", "news", "Hello", { seconds: 600 });

@@ -69,6 +69,11 @@ export function hasFeature({ client }: Context, feature: "reply_to" | "clear" | 
   return !!client.state.features?.includes(feature);
 }
 
+/** The server's present time, in Unix milliseconds. A device's clock may be minutes off. */
+export function serverTime(client?: Client): number {
+  return Date.now() + (client?.state.clockOffset ?? 0);
+}
+
 /** Reads a map with a key that users choose, such as `constructor`. */
 export function lookUp<T>(map: Readonly<Record<string, T>>, key: string): T | undefined {
   return Object.prototype.hasOwnProperty.call(map, key) ? map[key] : undefined;

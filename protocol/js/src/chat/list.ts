@@ -10,7 +10,7 @@
 // in view by itself. Only the newest lines are in the document, since laying them out is most of what a busy room costs.
 import type { Entry } from "../index.js";
 import type { Arrival } from "./arrivals.js";
-import type { Context } from "./context.js";
+import { type Context, serverTime } from "./context.js";
 import { button, create, hasFocus, setText, windowOf } from "./dom.js";
 import { freeHeight } from "./hold.js";
 import { olderThan, Pace } from "./pace.js";
@@ -78,8 +78,8 @@ export class List {
   private isRedrawDue = false;
   private isLoadingOlder = false;
   private isLoadingNewer = false;
-  /** How far the times of arriving messages are ahead of this device's clock, in milliseconds. */
-  private clockOffset = 0;
+  /** How old messages are when they arrive, in milliseconds. They may have waited for the video. */
+  private arrivalAge = 0;
   /** The id of the first entry when history had nothing before it. */
   private startOfHistory?: string;
   /** The lowest seq that history can have. It rises when the room is cleared. */
@@ -125,7 +125,7 @@ export class List {
 
   add(arrival: Arrival): void {
     if (!arrival.isLive) return;
-    this.clockOffset = arrival.entry.time - Date.now();
+    this.arrivalAge = serverTime(this.context.client) - arrival.entry.time;
 
     // Moderators get every line as it comes.
     if (!this.context.room.state.can.moderate) this.pace.add(arrival, performance.now());
@@ -306,7 +306,7 @@ export class List {
     const entries = pace.step(room.messages, this.drawnEntries(), this.spaceLeft(now), now);
 
     const lifetime = this.options.lifetime?.() ?? Infinity;
-    const oldest = Date.now() + this.clockOffset - lifetime;
+    const oldest = serverTime(this.context.client) - this.arrivalAge - lifetime;
     rows.draw(
       entries.filter(({ time }) => time > oldest),
       this.pageSize,

@@ -89,7 +89,9 @@ export class PaidTicker {
     if (!isPaid(message) || message.shadow || this.kept.some((paid) => paid.message.seq === message.seq)) return;
 
     this.known.add(message.seq);
-    this.kept = [...this.kept, { ...termsOf(message), seq: message.seq, message }].sort(byRank).slice(0, maxKept);
+    this.kept = [...this.kept, { ...termsOf(message, this.desk.client), seq: message.seq, message }]
+      .sort(byRank)
+      .slice(0, maxKept);
     this.redraw();
   }
 
@@ -104,10 +106,11 @@ export class PaidTicker {
 
   /** Finds the paid messages from before the join: among the room's last messages, and by the site's reminders. */
   private restore(): void {
-    const reminders = this.desk.events.current.filter(({ kind }) => kind === "paid").map(termsOf);
+    const { client, events, room } = this.desk;
+    const reminders = events.current.filter(({ kind }) => kind === "paid").map((event) => termsOf(event, client));
     const largest = reminders.sort(byRank).slice(0, maxShown);
     this.reminded = largest.map(({ seq }) => seq);
-    if (this.desk.room.state.phase === "joined") this.addMissing();
+    if (room.state.phase === "joined") this.addMissing();
   }
 
   private addMissing(): void {

@@ -1,5 +1,6 @@
 // Timeouts and bans, for moderators: giving one, and lifting those in force.
 import type { MessageCopy, Room, UserSanction } from "../index.js";
+import { serverTime } from "./context.js";
 import { messageCard, personCard } from "./cards.js";
 import { create, setChildren } from "./dom.js";
 import { type Desk, field, reasonInput } from "./panel.js";
@@ -35,17 +36,13 @@ async function sanction(desk: Desk, action: Action, message: MessageCopy, terms:
 
   // Without a known name, the id must not replace the name that an earlier sanction has.
   const person = name === user ? { user } : { user, name };
-  const { kept, until } = await (isBan
-    ? room.moderate({ action, ...person, ...others })
-    : timeOut(room, { ...person, ...terms }));
+  const { kept } = await (isBan ? room.moderate({ action, ...person, ...others }) : timeOut(desk, { ...person, ...terms }));
 
   const outcome = isBan ? strings.userBanned : strings.userTimedOut;
   const values = { name: isolate(name), duration: formatDuration(strings, length) };
   if (kept) return notice.inform(fill(strings.keptLonger, values));
   if (earlier === "unknown") return notice.inform(fill(outcome, values), () => lift(desk, action, user), strings.lift);
 
-  // The end of a timeout tells how far the server's clock is ahead of this device's.
-  const clockOffset = until ? until - length - Date.now() : 0;
   const undo = async () => {
     // In a raid, several moderators act on the same user within seconds.
     const current = await findSanction(room, user, action);
@@ -53,7 +50,7 @@ async function sanction(desk: Desk, action: Action, message: MessageCopy, terms:
 
     const isReplaced = typeof current === "object" && current.by !== moderator;
     if (isReplaced) return notice.inform(fill(strings.replacedSince, values));
-    await (earlier ? restore(desk, earlier, Date.now() + clockOffset) : lift(desk, action, user));
+    await (earlier ? restore(desk, earlier) : lift(desk, action, user));
   };
   notice.inform(fill(outcome, values), undo);
 }
@@ -81,7 +78,8 @@ async function findSanction(room: Room, user: string, action: Action): Promise<U
 }
 
 /** Gives a sanction again, for the time that it has left. */
-function restore(desk: Desk, { user, action, reason, until }: UserSanction, now: number): Promise<unknown> {
+function restore(desk: Desk, { user, action, reason, until }: UserSanction): Promise<unknown> {
+  const now = serverTime(desk.client);
   if (until && until <= now) return lift(desk, action, user);
   return desk.room.moderate({ action, user, reason, for: until && until - now });
 }

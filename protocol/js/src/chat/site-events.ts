@@ -50,7 +50,7 @@ export class SiteEvents implements EventFeed {
 
     // The client does not repeat its events. It may have had the room open, or refill the list from history after a sign-out.
     const takeListed = () => {
-      const listed = room.messages.filter((entry) => entry.status === "sent" && isEvent(entry));
+      const listed = listedEvents(room);
       const newest = new Map(listed.map((entry) => [topicOf(name, entry), entry]));
       listed.filter((entry) => entry.seq < oldestSeq && newest.get(topicOf(name, entry)) === entry).forEach(take);
       oldestSeq = Math.min(oldestSeq, listed[0]?.seq ?? Infinity);
@@ -59,10 +59,8 @@ export class SiteEvents implements EventFeed {
 
     room.on("message", take);
     room.on("messages", takeListed);
-    room.on("retract", (seq) => this.forget(name, seq));
-    room.on("hide", (seqs) => {
-      for (const seq of seqs) this.forget(name, seq);
-    });
+    room.on("retract", (seq) => this.withdraw(room, [seq]));
+    room.on("hide", (seqs) => this.withdraw(room, seqs));
     room.on("reset", () => {
       this.forget(name);
       oldestSeq = Infinity;
@@ -72,7 +70,7 @@ export class SiteEvents implements EventFeed {
   }
 
   private take(room: string, message: Message): void {
-    const { value, endsAt } = termsOf(message);
+    const { value, endsAt } = termsOf(message, this.client);
     const event = { ...message, room, value, endsAt, live: !!message.live };
 
     const topic = topicOf(room, message);
@@ -87,13 +85,32 @@ export class SiteEvents implements EventFeed {
     });
   }
 
-  /** Without a seq, forgets all events of the room. */
-  private forget(room: string, seq?: number): void {
-    for (const [topic, event] of this.newest) {
-      if (event.room === room && (!seq || event.seq === seq)) this.newest.delete(topic);
+  /** The event that a deleted one had replaced counts again, as it does for a newcomer. */
+  private withdraw(room: Room, seqs: readonly number[]): void {
+    const topics = this.forget(room.name, seqs);
+    for (const topic of topics) {
+      const candidates = listedEvents(room).filter((entry) => !entry.gone && !seqs.includes(entry.seq));
+      const replaced = candidates.filter((entry) => topicOf(room.name, entry) === topic).pop();
+      if (replaced) this.take(room.name, { ...replaced, live: false });
     }
-    for (const call of this.listeners) call();
   }
+
+  /** Without seqs, forgets all events of the room. Returns their topics. */
+  private forget(room: string, seqs?: readonly number[]): string[] {
+    const topics: string[] = [];
+    for (const [topic, event] of this.newest) {
+      if (event.room !== room || (seqs && !seqs.includes(event.seq))) continue;
+      this.newest.delete(topic);
+      topics.push(topic);
+    }
+
+    for (const call of this.listeners) call();
+    return topics;
+  }
+}
+
+function listedEvents(room: Room): Message[] {
+  return room.messages.filter((entry) => entry.status === "sent" && isEvent(entry));
 }
 
 /** The room's policy should keep members out. If it does not, they still cannot speak for the site. */

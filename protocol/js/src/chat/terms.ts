@@ -1,7 +1,8 @@
 // Reads what a site's back end says about one of its messages, in the message's data:
 //
 //   {"label": "$5", "seconds": 120}
-import type { Message } from "../index.js";
+import type { Client, Message } from "../index.js";
+import { serverTime } from "./context.js";
 import { second } from "./strings.js";
 
 const defaultSeconds = 60;
@@ -22,13 +23,14 @@ export interface Terms {
   readonly endsAt: number;
 }
 
-export function termsOf({ data, time, live }: Message<unknown>): Terms {
+export function termsOf({ data, time, live }: Message<unknown>, client?: Client): Terms {
   const value = parse(data);
   const given = Object(value);
   const seconds = typeof given.seconds === "number" ? Math.min(given.seconds, maxSeconds) : defaultSeconds;
 
-  // The viewer's clock may differ from the server's, so a message that has just arrived counts from now.
-  const start = live ? Date.now() : Math.min(time, Date.now());
+  // A live message may have waited for the video, and counts from its arrival.
+  const age = live ? 0 : Math.max(0, serverTime(client) - time);
+  const start = Date.now() - age;
   return { value, label: `${given.label ?? ""}`, seq: Number(given.seq), seconds, endsAt: start + seconds * second };
 }
 

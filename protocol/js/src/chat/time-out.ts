@@ -1,5 +1,6 @@
 // Times a user out, also on a cluster that is still being upgraded.
 import type { BarrageError, Moderated, Room } from "../index.js";
+import { type Context, serverTime } from "./context.js";
 
 export interface Terms {
   readonly user: string;
@@ -10,7 +11,7 @@ export interface Terms {
 }
 
 /** A short timeout must not end a longer one that another moderator has given. The result then has `kept`. */
-export async function timeOut(room: Room, terms: Terms): Promise<Moderated> {
+export async function timeOut({ client, room }: Context, terms: Terms): Promise<Moderated> {
   // The features do not tell whether this works: release 0.5.0 omits `keep_longer`, and lists `mute_purge` at any level.
   try {
     return await room.moderate({ action: "mute", ...terms, keepLonger: true });
@@ -19,7 +20,7 @@ export async function timeOut(room: Room, terms: Terms): Promise<Moderated> {
   }
 
   const { purge, ...mute } = terms;
-  const kept = await isMutedBeyond(room, terms.user, Date.now() + terms.for);
+  const kept = await isMutedBeyond(room, terms.user, serverTime(client) + terms.for);
   if (!kept) await room.moderate({ action: "mute", ...mute });
   if (purge) await room.moderate({ action: "purge", user: terms.user, reason: terms.reason });
   return { kept };
