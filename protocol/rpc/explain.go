@@ -36,7 +36,8 @@ func Explain(err error, server string) error {
 		}
 		return fmt.Errorf("cannot reach core node %s: %s. Check that it is running, or choose another one with --server", server, detail)
 	case codes.DeadlineExceeded:
-		return fmt.Errorf("core node %s did not answer in time. Check with barrage core status that every shard has a leader, or wait longer with --timeout", server)
+		return fmt.Errorf("core node %s did not answer in time. Check with barrage core status that every shard has a leader, "+
+			"ask another node with --server, or wait longer with --timeout. If you asked for a change, it may still have been made", server)
 	case codes.PermissionDenied, codes.Unauthenticated:
 		return fmt.Errorf("refused: %s. These commands need a certificate of role operator (--tls)", detail)
 	case codes.Unimplemented:

@@ -32,6 +32,8 @@ func TestExplainSaysWhatToDo(t *testing.T) {
 		{status.Error(codes.Unavailable, "core node c1 reaches no replica of shard 2"), "core node c1 reaches no replica"},
 		{status.Error(codes.PermissionDenied, "edge e1 may not call X"), "role operator"},
 		{status.Error(codes.DeadlineExceeded, "context deadline exceeded"), "--timeout"},
+		{status.Error(codes.DeadlineExceeded, "context deadline exceeded"), "another node with --server"},
+		{status.Error(codes.DeadlineExceeded, "context deadline exceeded"), "may still have been made"},
 		{status.Error(codes.Internal, "odd"), "core node c:1: odd"},
 	} {
 		if got := rpc.Explain(c.err, "c:1").Error(); !strings.Contains(got, c.want) || strings.Contains(got, "rpc error") {
