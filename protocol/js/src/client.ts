@@ -73,6 +73,7 @@ export const createClient = (options: ClientOptions = {}): Client => {
     ignore: (user) => ignored.add(user),
     unignore: (user) => ignored.remove(user),
     setIgnored: (users) => ignored.set(users),
+    serverTime: () => connection.serverClock.now(),
     wake: page.wake,
     background: page.background,
     networkChanged: () => connection.changeNetwork(),

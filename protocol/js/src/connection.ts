@@ -11,6 +11,7 @@ import { Heartbeat } from "./heartbeat.js";
 import type { Link, OpenRoom } from "./link.js";
 import { Outbox } from "./publish.js";
 import type { Frame } from "./read.js";
+import { ServerClock } from "./server-clock.js";
 import { Session } from "./session.js";
 import { StallDetector } from "./stall.js";
 import { moveTimeout } from "./times.js";
@@ -35,6 +36,7 @@ export class Connection implements Link {
   readonly rooms = new Map<string, OpenRoom>();
   readonly outbox = new Outbox(this);
   readonly calls = new Calls(this);
+  readonly serverClock = new ServerClock();
   private readonly heartbeat = new Heartbeat();
   private readonly stalls = new StallDetector();
   private readonly ticker = new Ticker((due) => this.work(due));
@@ -244,6 +246,7 @@ export class Connection implements Link {
       session.leaving = "asked";
       this.failed(session, edgeAsksToMove(), frame.reconnect);
     } else if (!roomPush) {
+      this.serverClock.set(frame.pong?.time);
       this.heartbeat.listen(session, frame);
     } else if (session === this.session) {
       // Pushes on the old session are dropped, because the rooms resume from their positions on the new one.
@@ -269,8 +272,8 @@ export class Connection implements Link {
     session.startedAt = now();
 
     this.dialer.succeeded(session, connected);
-    const clockOffset = connected.time === undefined ? 0 : connected.time - Date.now();
-    this.clockOffset = Date.now() + clockOffset - now();
+    this.clockOffset = (connected.time ?? Date.now()) - now();
+    this.serverClock.set(connected.time);
     this.tokens.accepted(connected.expires);
     this.heartbeat.connected(session);
 
@@ -286,7 +289,7 @@ export class Connection implements Link {
     this.oldSession = this.session;
     this.session = session;
 
-    this.setState({ phase: "online", user, name, region, edge, endpoint: session.endpoint, features, clockOffset });
+    this.setState({ phase: "online", user, name, region, edge, endpoint: session.endpoint, features });
     for (const room of this.rooms.values()) room.connected();
     this.tick();
   }

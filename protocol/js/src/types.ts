@@ -78,6 +78,11 @@ export interface Client {
   unignore(user: string): void;
   /** Replaces the list of ignored users. Call it when a user signs in or out, because the client never clears the list. */
   setIgnored(users: Iterable<string>): void;
+  /**
+   * The server's present time, in Unix milliseconds. Compare a message's `time` with this, because a device's clock may be
+   * minutes off. Before the first connection, it is the device's time.
+   */
+  serverTime(): number;
   /** Checks the connection now. Call it when the device wakes up or comes back online. Automatic in browsers. */
   wake(): void;
   /** Reports that the application has moved to the background (true) or the foreground (false). Automatic in browsers. */
@@ -121,8 +126,6 @@ export interface ConnectionState {
   readonly endpoint?: string;
   /** The additions to the protocol that the server can do now, such as `reply_to` and `clear`. It changes during an upgrade. */
   readonly features?: readonly string[];
-  /** The server's clock minus this device's, in milliseconds. Add it to `Date.now()` to compare that with a message's `time`. */
-  readonly clockOffset?: number;
 }
 
 /** Options of every call that waits for the server. Nothing is sent after the timeout has passed or the signal is aborted. */

@@ -95,8 +95,7 @@ test("deleting an event brings back the one that it replaced, as a newcomer woul
   await until(() => textOf(chat, "announcement") === "11:0");
 
   server.room("events").retract(mistake);
-  await until(() => textOf(chat, "announcement") !== "11:0");
-  assert.equal(textOf(chat, "announcement"), "1:0");
+  await until(() => textOf(chat, "announcement") === "1:0");
   assert.deepEqual(
     heard.map(({ text, live }) => [text, live]),
     [
@@ -124,13 +123,44 @@ test("clearing the room for events brings none back", async (t) => {
   assert.equal(heard.length, 2);
 });
 
-/** Shifts all times that the server sends, so that this device's clock seems to be `ahead` of the server's. */
-function setClockAhead(server, ahead) {
+test("an event returns even if the deleted one had ended long ago", async (t) => {
+  const { server, heard, publish } = serve(t);
+  const chat = await mount({ events: "events" });
+  await until(() => server.room("events").members.length === 1);
+  publish("events", "status", "live", { seconds: 600 });
+  const mistake = publish("events", "status", "", { seconds: 0 });
+  publish("events", "gift", "", {});
+  await until(() => heard.length === 3 && textOf(chat, "announcement") === "");
+
+  server.room("events").retract(mistake);
+  await until(() => textOf(chat, "announcement") === "live");
+});
+
+test("the newest event returns when its author is no longer ignored", async (t) => {
+  const { server, publish } = serve(t);
+  server.room("events").publishAsBackEnd({ kind: "status", text: "older" }, "tom");
+  publish("events", "status", "newer", { seconds: 600 });
+  const chat = await mount({ events: "events" });
+  await until(() => textOf(chat, "announcement") === "newer");
+
+  chat.ignored = ["sue"];
+  await until(() => textOf(chat, "announcement") !== "newer");
+  chat.ignored = [];
+  await until(() => textOf(chat, "announcement") === "newer");
+});
+
+/** Makes the server's clock run `lead` milliseconds ahead of the test's, and returns a function that sets the device's. */
+function splitClocks(t, server, lead) {
+  const realNow = Date.now;
+  let deviceLead = 0;
+  t.mock.method(Date, "now", () => realNow() + deviceLead);
+
+  // The fake server reads the device's clock too.
+  const shift = (frames) => frames.replace(/"time_ms":(\d+)/g, (_, time) => `"time_ms":${Number(time) + lead}`);
   globalThis.WebSocket = class extends server.WebSocket {
     constructor(...parameters) {
       super(...parameters);
       let receive;
-      const shift = (frames) => frames.replace(/"time_ms":(\d+)/g, (_, time) => `"time_ms":${time - ahead}`);
       Object.defineProperty(this, "onmessage", {
         get: () => receive && (({ data }) => receive({ data: shift(data) })),
         set(call) {
@@ -139,31 +169,46 @@ function setClockAhead(server, ahead) {
       });
     }
   };
+
+  return (milliseconds) => {
+    deviceLead = milliseconds;
+  };
 }
 
 for (const minutes of [10, -10]) {
-  test(`events, paid messages and an overlay's lines last as long if the device's clock is off by ${minutes} minutes`, async (t) => {
-    const { server, publish } = serve(t);
-    const publishEarlier = (room, kind, text, value) => {
-      const now = Date.now();
-      const clock = t.mock.method(Date, "now", () => now - 120_000);
-      publish(room, kind, text, value);
-      clock.mock.restore();
-    };
-    publishEarlier("events", "status", "over", { seconds: 60 });
-    publishEarlier("events", "news", "current", { seconds: 300 });
-    publishEarlier("lobby", "highlight", "over", { label: "$1", seconds: 60 });
-    publish("lobby", "highlight", "current", { label: "$9", seconds: 300 });
-    setClockAhead(server, minutes * 60_000);
+  for (const isCorrected of [false, true]) {
+    const circumstances = `the device's clock ${isCorrected ? "was" : "is"} off by ${minutes} minutes`;
 
-    const chat = await mount({ events: "events", fade: "90" });
-    await until(() => server.room("events").members.length === 1 && textOf(chat, "text").includes("current"));
-    await until(() => textOf(chat, "announcement") === "current");
-    assert.equal(textOf(chat, "ticker"), "$9 sue current");
+    test(`events, paid messages and an overlay's lines last as long if ${circumstances}`, async (t) => {
+      const { server, publish } = serve(t);
+      const lead = minutes * 60_000;
+      const setDeviceClock = splitClocks(t, server, lead);
 
-    chat.overlay = true;
-    await until(() => textOf(chat, "text") === "current");
-  });
+      setDeviceClock(-120_000);
+      publish("events", "status", "over", { seconds: 60 });
+      publish("events", "news", "current", { seconds: 300 });
+      publish("lobby", "highlight", "over", { label: "$1", seconds: 60 });
+      setDeviceClock(0);
+      publish("lobby", "highlight", "current", { label: "$9", seconds: 300 });
+
+      const client = createClient({ endpoints: endpoint, token: "ada" });
+      t.after(() => client.close());
+      await client.room("stage").join();
+
+      if (isCorrected) {
+        setDeviceClock(lead);
+        // A ping would make the fake server's clock jump as well.
+        server.hold("ping");
+      }
+
+      const chat = await mount({ client, endpoint: undefined, token: undefined, events: "events", fade: "90" });
+      await until(() => textOf(chat, "text").includes("current") && textOf(chat, "announcement") === "current");
+      assert.equal(textOf(chat, "ticker"), "$9 sue current");
+
+      chat.overlay = true;
+      await until(() => textOf(chat, "text") === "current");
+    });
+  }
 }
 
 test("a closed notice stays closed in the next room", async (t) => {

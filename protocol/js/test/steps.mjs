@@ -16,7 +16,9 @@ export function timeInSteps() {
     return timer;
   };
   const clear = (timer) => void timers.delete(timer);
+  let steps = 0;
   const step = () => {
+    steps++;
     mock.timers.tick(1);
     for (const timer of [...timers].sort((a, b) => a.at - b.at)) {
       if (timer.at > Date.now() || !timers.has(timer)) continue;
@@ -28,8 +30,10 @@ export function timeInSteps() {
 
   let running;
   let ticking;
+  let uptime;
   beforeEach(() => {
     mock.timers.enable({ apis: ["Date"], now: 1_700_000_000_000 });
+    uptime = mock.method(performance, "now", () => steps);
     Object.assign(globalThis, {
       setTimeout: start.bind(null, false),
       setInterval: start.bind(null, true),
@@ -50,5 +54,6 @@ export function timeInSteps() {
     timers.clear();
     Object.assign(globalThis, real);
     mock.timers.reset();
+    uptime.mock.restore();
   });
 }

@@ -69,9 +69,9 @@ export function hasFeature({ client }: Context, feature: "reply_to" | "clear" | 
   return !!client.state.features?.includes(feature);
 }
 
-/** The server's present time, in Unix milliseconds. A device's clock may be minutes off. */
+/** The site may pass the client of an older SDK, which cannot tell the server's time. */
 export function serverTime(client?: Client): number {
-  return Date.now() + (client?.state.clockOffset ?? 0);
+  return client?.serverTime?.() ?? Date.now();
 }
 
 /** Reads a map with a key that users choose, such as `constructor`. */

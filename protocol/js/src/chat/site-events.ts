@@ -42,31 +42,35 @@ export class SiteEvents implements EventFeed {
     const { name } = room;
     this.rooms.set(name, room);
 
-    let oldestSeq = Infinity;
-    const take = (message: Message) => {
-      oldestSeq = Math.min(oldestSeq, message.seq);
-      if (isEvent(message)) this.take(name, message);
-    };
-
-    // The client does not repeat its events. It may have had the room open, or refill the list from history after a sign-out.
-    const takeListed = () => {
-      const listed = listedEvents(room);
-      const newest = new Map(listed.map((entry) => [topicOf(name, entry), entry]));
-      listed.filter((entry) => entry.seq < oldestSeq && newest.get(topicOf(name, entry)) === entry).forEach(take);
-      oldestSeq = Math.min(oldestSeq, listed[0]?.seq ?? Infinity);
-    };
-    takeListed();
-
-    room.on("message", take);
-    room.on("messages", takeListed);
-    room.on("retract", (seq) => this.withdraw(room, [seq]));
-    room.on("hide", (seqs) => this.withdraw(room, seqs));
+    room.on("message", (message) => isEvent(message) && this.take(name, message));
+    room.on("messages", () => this.takeListed(room));
+    room.on("retract", (seq) => this.forget(name, [seq]));
+    room.on("hide", (seqs) => this.forget(name, seqs));
     room.on("reset", () => {
       this.forget(name);
-      oldestSeq = Infinity;
-      takeListed();
+      this.takeListed(room);
     });
     room.on("state", ({ phase, error }) => phase === "lost" && warn(`cannot join ${name}:`, error?.message));
+    this.takeListed(room);
+  }
+
+  /**
+   * Takes what a newcomer would find in the list, and the client has not reported, or does not report again. It may have had the
+   * room open, or have refilled the list after a sign-out. An event also counts again if the one that replaced it is deleted.
+   */
+  private takeListed({ name, messages }: Room): void {
+    const listed = messages.filter((entry) => entry.status === "sent" && !entry.gone && isEvent(entry));
+    const newestListed = new Map(listed.map((entry) => [topicOf(name, entry), entry]));
+
+    for (const entry of listed) {
+      const topic = topicOf(name, entry);
+      if (newestListed.get(topic) !== entry) continue;
+
+      // An event that has ended matters only if it replaces one.
+      const known = this.newest.get(topic);
+      const isNews = known ? entry.seq > known.seq : termsOf(entry, this.client).endsAt > Date.now();
+      if (isNews) this.take(name, entry);
+    }
   }
 
   private take(room: string, message: Message): void {
@@ -85,32 +89,13 @@ export class SiteEvents implements EventFeed {
     });
   }
 
-  /** The event that a deleted one had replaced counts again, as it does for a newcomer. */
-  private withdraw(room: Room, seqs: readonly number[]): void {
-    const topics = this.forget(room.name, seqs);
-    for (const topic of topics) {
-      const candidates = listedEvents(room).filter((entry) => !entry.gone && !seqs.includes(entry.seq));
-      const replaced = candidates.filter((entry) => topicOf(room.name, entry) === topic).pop();
-      if (replaced) this.take(room.name, { ...replaced, live: false });
-    }
-  }
-
-  /** Without seqs, forgets all events of the room. Returns their topics. */
-  private forget(room: string, seqs?: readonly number[]): string[] {
-    const topics: string[] = [];
+  /** Without seqs, forgets all events of the room. */
+  private forget(room: string, seqs?: readonly number[]): void {
     for (const [topic, event] of this.newest) {
-      if (event.room !== room || (seqs && !seqs.includes(event.seq))) continue;
-      this.newest.delete(topic);
-      topics.push(topic);
+      if (event.room === room && (!seqs || seqs.includes(event.seq))) this.newest.delete(topic);
     }
-
     for (const call of this.listeners) call();
-    return topics;
   }
-}
-
-function listedEvents(room: Room): Message[] {
-  return room.messages.filter((entry) => entry.status === "sent" && isEvent(entry));
 }
 
 /** The room's policy should keep members out. If it does not, they still cannot speak for the site. */

@@ -2,6 +2,7 @@
 // to each tab separately are generated here.
 import { numberOf } from "../errors.js";
 import type * as wire from "../frames.js";
+import { ServerClock } from "../server-clock.js";
 import type { SocketLike } from "../types.js";
 import { JoinedRoom } from "./room.js";
 
@@ -26,8 +27,7 @@ export class Multiplexer {
   /** The joins that the own tab has sent behind `connect`. Undefined once the socket is open. */
   private earlyJoins?: (() => void)[] = [];
   private hello?: wire.Connected;
-  /** The server's clock minus this device's. */
-  private clockOffset = 0;
+  private readonly serverClock = new ServerClock();
   private lastId: number;
   private receivedCount = 0;
   /** The edge has said that core does not serve it. */
@@ -95,7 +95,7 @@ export class Multiplexer {
 
     // Tabs cannot share an order counter, so each sends one publish at a time.
     const limits = { ...this.hello?.limits, outstanding: 1 };
-    answer({ connected: { ...this.hello, time_ms: Date.now() + this.clockOffset, limits } });
+    answer({ connected: { ...this.hello, time_ms: this.serverClock.now(), limits } });
     this.tabs.add(tab);
     // A tab in the foreground switches the whole connection to foreground mode, which an empty `heartbeat_mode` means.
     if (!connect.heartbeat?.background) this.request({ heartbeat_mode: {} });
@@ -168,9 +168,10 @@ export class Multiplexer {
 
   private fromServer(line: string): void {
     const frame: wire.ServerFrame = JSON.parse(line);
+    this.serverClock.set((frame.connected ?? frame.pong)?.time_ms);
+
     if (frame.connected && !this.hello) {
       this.hello = frame.connected;
-      this.clockOffset = (frame.connected.time_ms ?? Date.now()) - Date.now();
       for (const act of this.earlyActions.splice(0)) act();
     } else if (!this.hello) {
       this.forward([this.own], line); // the error of this tab's token may not apply to the tokens of other tabs
