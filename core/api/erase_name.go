@@ -56,8 +56,9 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 				command.AnnounceBy = announceBy
 			}
 
+			// A replica that is below control's level is only behind, and must not make the erasure skip its shard.
 			switch level, known := s.directory.Level(id); {
-			case !known || level >= rpc.LevelEraseName || announceBy != "":
+			case !known || max(level, s.shards.Control().Level()) >= rpc.LevelEraseName:
 				calls.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: command}) })
 			case hasWebhooks:
 				note = "webhooks are not told of this erasure, and their events may still have the user's name: " + rpc.FeatureEraseName.Refusal().Message

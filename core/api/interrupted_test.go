@@ -274,3 +274,39 @@ func TestReadIsDiscardedIfRoutesChangeMeanwhile(t *testing.T) {
 		}
 	})
 }
+
+// The replica of a node that has just joined is empty, so it has level 1. Every shard also reaches a level shortly after control.
+func TestReplicaBelowTheClusterLevelDecidesNothing(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	s := startAlone(t, prometheus.NewRegistry())
+	placements := []*rpc.Placement{{Name: "default", Shards: []uint32{1}, Survive: "zone"}}
+	if err := s.members.Init(t.Context(), &rpc.Init{Cluster: "c", Placements: placements}); err != nil {
+		t.Fatal(err)
+	}
+	shard := s.shards.RoomShard(1)
+	await.True(t, "the shard has a route and a leader", func() bool { return s.shards.OfRoom("lobby") != nil && shard.IsLeader() })
+
+	purge := &rpc.Moderate{Room: "lobby", Action: protocol.Purge, User: "eve", Actor: "sam", Rank: uint32(rpc.Rank_OPERATOR)}
+	if res := s.callLeader(t.Context(), purge); !strings.Contains(res.GetMessage(), "which uses level 1") {
+		t.Errorf("in a cluster at level 1, got %v, want a refusal that names the level", res)
+	}
+
+	s.Close() // its tasks would raise the shard's level
+	propose(t, s, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutNode{PutNode: &rpc.PutNode{Node: s.cfg.Self}}})
+	propose(t, s, &rpc.ControlCommand{Op: &rpc.ControlCommand_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.Level}}})
+	await.True(t, "the level has risen", func() bool { return s.shards.Control().Level() == rpc.Level })
+
+	if res := s.callLeader(briefly(t), purge); protocol.Code(res.GetResult().GetCode()) != protocol.Unavailable {
+		t.Errorf("a purge gets %v, want unavailable", res)
+	}
+	if _, err := s.eraseName(briefly(t), &rpc.EraseName{User: "ann", Rooms: "*"}); err == nil || err.Code != protocol.Unavailable {
+		t.Errorf("an erasure gets %v, want unavailable", err)
+	}
+
+	publishThrough(t, shard, 1)
+	submit(t, shard, &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.Level}}})
+	if res := s.callLeader(t.Context(), purge); res.GetResult().GetCode() != 0 {
+		t.Errorf("once the replica has the level, a purge gets %v", res)
+	}
+}

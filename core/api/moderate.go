@@ -112,10 +112,16 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 			changed = own.LeaderChanges()
 		}
 
-		if level, known := s.directory.Level(id); known {
-			if err := feature.Require(level); err != nil {
+		if level, known := s.directory.Level(id); known && feature.Require(level) != nil {
+			if err := feature.Require(s.shards.Control().Level()); err != nil {
 				return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message)
 			}
+
+			// The cluster has the feature, so the replica is only behind. That of a new node begins at level 1.
+			if !backoff(ctx, changed) {
+				return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node's replica of the room's shard has not caught up; try again")
+			}
+			continue
 		}
 
 		// The shard checks the deadline against its own time, which can differ from the wall-clock time.
@@ -138,7 +144,7 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown: "+err.Error())
 		}
 		if !backoff(ctx, changed) {
-			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")
+			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds, so the outcome is unknown")
 		}
 	}
 }
