@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/access"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
@@ -177,24 +176,31 @@ func (r caReplacement) awaitSwitch(ctx context.Context) (wanted *pki.CA, separat
 		return nil, nil, errors.New("this machine has not been given the new CA; " + giveNewCA)
 	}
 
-	for deadline := time.Now().Add(switchWithin); ; {
-		status, err := r.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
-		if err != nil {
-			return nil, nil, err
-		}
-		lacking, separate := machinesLacking(status, access.IssuingCA, fingerprintCA(wanted))
-		if len(lacking) == 0 {
-			return wanted, separate, nil
-		}
+	ctx, cancel := context.WithTimeout(ctx, switchWithin)
+	defer cancel()
 
-		if time.Now().After(deadline) || !sleep(ctx, checkEdgesEvery) {
-			if distrusting, _ := machinesLacking(status, access.TrustedCAs, fingerprintCA(wanted)); len(distrusting) > 0 {
-				lacking = distrusting // the others wait for these
-			}
-			return nil, nil, fmt.Errorf("the CA %s is not in use on %s; run barrage serve replace-ca with its directory on every core machine, "+
-				"and start or remove the machines that are down", fingerprintCA(wanted), operator.Printable(strings.Join(lacking, ", ")))
-		}
+	fingerprint := fingerprintCA(wanted)
+	status, err := awaitStatus(ctx, r.Core, func(status *rpc.ClusterStatusResponse) error { return checkCAInUse(status, fingerprint) })
+	if err != nil {
+		return nil, nil, err
 	}
+
+	_, separate = machinesLacking(status, access.IssuingCA, fingerprint)
+	return wanted, separate, nil
+}
+
+// checkCAInUse returns an error unless all machines have certificates from a CA.
+func checkCAInUse(status *rpc.ClusterStatusResponse, fingerprint string) error {
+	lacking, _ := machinesLacking(status, access.IssuingCA, fingerprint)
+	if len(lacking) == 0 {
+		return nil
+	}
+
+	if distrusting, _ := machinesLacking(status, access.TrustedCAs, fingerprint); len(distrusting) > 0 {
+		lacking = distrusting // the others wait for these
+	}
+	return fmt.Errorf("the CA %s is not in use on %s; run barrage serve replace-ca with its directory on every core machine, "+
+		"and start or remove the machines that are down", fingerprint, operator.Printable(strings.Join(lacking, ", ")))
 }
 
 // confirmSeparate names the edges whose files only the operator can change.

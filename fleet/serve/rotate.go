@@ -22,12 +22,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-const (
-	// checkEdgesEvery is the time between two looks at the keys that the edges report.
-	checkEdgesEvery = 500 * time.Millisecond
-	// oldKeyQuietAfter is how long after its last token a key counts as out of use.
-	oldKeyQuietAfter = 5 * time.Minute
-)
+// oldKeyQuietAfter is how long after its last token a key counts as out of use.
+const oldKeyQuietAfter = 5 * time.Minute
 
 type rotateOptions struct {
 	operator.Options `yaml:",inline"`
@@ -289,7 +285,7 @@ func (r rotation) keysOf(ctx context.Context, server string, step tokenkey.Step)
 // await waits until all attached edges report their keys, and none is behind. complaint is the format of the
 // error, for the names of those that are.
 func (r rotation) await(ctx context.Context, complaint string, isBehind func(access.Edge) bool) (*rpc.ClusterStatusResponse, error) {
-	return r.awaitStatus(ctx, func(status *rpc.ClusterStatusResponse) error {
+	return awaitStatus(ctx, r.Core, func(status *rpc.ClusterStatusResponse) error {
 		edges := access.Edges(status)
 		behind := slices.DeleteFunc(slices.Clone(edges), func(edge access.Edge) bool { return edge.Set != nil && !isBehind(edge) })
 		switch {
@@ -300,28 +296,6 @@ func (r rotation) await(ctx context.Context, complaint string, isBehind func(acc
 		}
 		return nil
 	})
-}
-
-// awaitStatus waits for a status that passes a check. Each attempt gets a new one, because a machine that has just failed counts
-// as serving until its lease ends.
-func (r rotation) awaitStatus(ctx context.Context, check func(*rpc.ClusterStatusResponse) error) (*rpc.ClusterStatusResponse, error) {
-	var waitingFor error
-	for {
-		status, err := r.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
-		if err != nil && waitingFor == nil {
-			return nil, err
-		}
-
-		if err == nil {
-			waitingFor = check(status)
-		}
-		if waitingFor == nil {
-			return status, nil
-		}
-		if !sleep(ctx, checkEdgesEvery) {
-			return nil, fmt.Errorf("%w; then repeat this command", waitingFor)
-		}
-	}
 }
 
 // warnOfAbsent returns the names of the machines that do not serve.

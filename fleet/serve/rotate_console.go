@@ -40,7 +40,7 @@ func (r consoleRotation) run(ctx context.Context, finish bool) error {
 			return err
 		}
 
-		status, err = r.awaitStatus(ctx, func(status *rpc.ClusterStatusResponse) error {
+		status, err = awaitStatus(ctx, r.Core, func(status *rpc.ClusterStatusResponse) error {
 			return r.checkMachines(ctx, status.GetState(), view.Accepted)
 		})
 		if err != nil {
