@@ -57,9 +57,10 @@ type raftConn struct {
 	net.Conn
 	r            *bufio.Reader
 	layer        *streamLayer
-	inbound      bool         // whether the connection was accepted
-	to           string       // the ID of the member that was dialled
-	lastResponse atomic.Int64 // steady.Nano of the last response; only for dialled connections
+	inbound      bool               // whether the connection was accepted
+	to           string             // the ID of the member that was dialled
+	key          raft.ServerAddress // under which Raft's transport pools a dialled connection
+	lastResponse atomic.Int64       // steady.Nano of the last response; only for dialled connections
 
 	// Owned by the goroutine of Raft's transport that reads and writes.
 	budget         int64 // bytes that the current request may still have
@@ -190,7 +191,7 @@ func (l *streamLayer) Dial(key raft.ServerAddress, timeout time.Duration) (net.C
 	if err != nil {
 		return nil, err
 	}
-	c := &raftConn{Conn: conn, layer: l, to: id}
+	c := &raftConn{Conn: conn, layer: l, to: id, key: key}
 	if err := l.track(c); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
@@ -219,6 +220,27 @@ func (l *streamLayer) responds(id string) bool {
 	since := steady.Nano(time.Now().Add(-l.network.cfg.Heartbeat))
 	for c := range l.conns {
 		if c.to == id && c.lastResponse.Load() > since {
+			return true
+		}
+	}
+	return false
+}
+
+// dialsTo returns the number of current attempts to connect to a member.
+func (l *streamLayer) dialsTo(id raft.ServerID) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.dialing[string(id)]
+}
+
+// hasUsedConn reports whether a connection to a member's present address has carried a response. Raft's transport pools no others.
+func (l *streamLayer) hasUsedConn(id raft.ServerID) bool {
+	key, _ := l.ServerAddr(id) // it never fails
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.conns {
+		if c.key == key && c.lastResponse.Load() != 0 {
 			return true
 		}
 	}

@@ -2,34 +2,54 @@ package raftnet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// idleConns is how many unused connections to one peer Raft's transport keeps.
-const idleConns = 3
+const (
+	// idleConns is how many unused connections to one peer Raft's transport keeps.
+	idleConns = 3
+	// maxElectionDials bounds a candidate's concurrent attempts to connect to one voter. One round needs a connection for
+	// the pre-vote, and another for the vote if the other voters were faster.
+	maxElectionDials = 2
+)
 
-// onLiveConn calls send, and retries if it fails quickly, as it does on a pooled connection that the peer has closed.
-// Each retry uses up one such connection. Followers do not talk to each other, so their connections often date from
-// before a restart. Raft sends a vote request only once, so without retries each stale connection would cost a whole
-// election.
-func onLiveConn(send func() error) error {
-	began := time.Now()
-	err := send()
-	for tries := 0; err != nil && tries < idleConns && time.Since(began) < RPCTimeout/2; tries++ {
-		err = send()
-	}
-	return err
-}
+var errStillConnecting = errors.New("earlier attempts to connect have not ended yet")
 
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return onLiveConn(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	return t.askVoter(id, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 }
 
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return onLiveConn(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	return t.askVoter(id, func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+}
+
+// askVoter calls send, unless earlier rounds of the election are still connecting to the voter. Raft starts a round after
+// each timeout, and each would add a TLS handshake. On a node that is short of CPU time, those would delay each other until
+// all of them time out, and no leader would ever be elected. A connection that is too late for its round serves the next one.
+func (t *Transport) askVoter(id raft.ServerID, send func() error) error {
+	if t.layer.dialsTo(id) >= maxElectionDials {
+		return errStillConnecting
+	}
+	return t.onLiveConn(id, send)
+}
+
+// onLiveConn calls send, and retries if it fails quickly on a pooled connection, as it does if the peer has closed that.
+// Each retry uses up one such connection. Followers do not talk to each other, so their connections often date from
+// before a restart. Raft sends a vote request only once, so without retries each stale connection would cost a whole
+// election. A new connection that fails is not tried again, because that would only cost another handshake.
+func (t *Transport) onLiveConn(id raft.ServerID, send func() error) error {
+	began := time.Now()
+	for retries := 0; ; retries++ {
+		mayBeStale := t.layer.hasUsedConn(id)
+		err := send()
+		if err == nil || !mayBeStale || retries == idleConns || time.Since(began) >= RPCTimeout/2 {
+			return err
+		}
+	}
 }
 
 // TimeoutNow asks a voter to take over the leadership. Raft accepts no entries until this returns, so it returns
@@ -49,5 +69,5 @@ func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 
 // SendTimeoutNow is TimeoutNow, but waits for up to RPCTimeout.
 func (t *Transport) SendTimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest) error {
-	return onLiveConn(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, &raft.TimeoutNowResponse{}) })
+	return t.onLiveConn(id, func() error { return t.NetworkTransport.TimeoutNow(id, target, args, &raft.TimeoutNowResponse{}) })
 }
