@@ -10,6 +10,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/claim"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
@@ -68,12 +69,20 @@ func TestNodeThatRespondsAtItsOldAddressTooMayAdvertiseANewOne(t *testing.T) {
 	c.expectVoters(c.nodes...)
 }
 
+// startWithDefaultHeartbeat is for tests in which nodes call each other at wrong addresses. Each heartbeat and each request for a
+// vote then costs a TLS handshake at both ends, and this one process pays for all nodes. With quickHeartbeat, that takes more
+// CPU time than it gets beside other tests.
+func startWithDefaultHeartbeat(t *testing.T, n int) *cluster {
+	t.Helper()
+	return startWithHeartbeat(t, n, core.Default().Heartbeat)
+}
+
 func TestNodesThatSwapAddressesRejoin(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	for name, size := range map[string]int{"the others have a quorum": 5, "the others have none": 3} {
 		t.Run(name, func(t *testing.T) {
-			c := startCluster(t, size)
+			c := startWithDefaultHeartbeat(t, size)
 			second, third := c.nodes[1], c.nodes[2]
 
 			for range 2 { // there and back
@@ -107,7 +116,7 @@ func TestVotersOfAPlacementRejoinAtNewAddresses(t *testing.T) {
 func TestNodeRejoinsAfterAnotherHasUsedItsAddress(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	c := startCluster(t, 5)
+	c := startWithDefaultHeartbeat(t, 5)
 	borrower, owner := c.nodes[3], c.nodes[4]
 	ownAddress := borrower.cfg.Listen
 
