@@ -61,6 +61,7 @@ type raftConn struct {
 	to           string             // the ID of the member that was dialled
 	key          raft.ServerAddress // under which Raft's transport pools a dialled connection
 	lastResponse atomic.Int64       // steady.Nano of the last response; only for dialled connections
+	isAnswered   atomic.Bool        // whether a response has arrived since the last request; only for dialled connections
 
 	// Owned by the goroutine of Raft's transport that reads and writes.
 	budget         int64 // bytes that the current request may still have
@@ -78,6 +79,7 @@ func (c *raftConn) Read(p []byte) (int, error) {
 		n, err := c.Conn.Read(p)
 		if n > 0 {
 			c.lastResponse.Store(steady.Nano(time.Now()))
+			c.isAnswered.Store(true)
 		}
 		return n, err
 	}
@@ -112,6 +114,8 @@ func (c *raftConn) Read(p []byte) (int, error) {
 }
 
 func (c *raftConn) Write(p []byte) (int, error) {
+	c.isAnswered.Store(false)
+
 	// A response ends its request, so the next one gets a new budget.
 	c.budget = c.layer.network.cfg.MaxRequest
 	c.atRequestStart = true
@@ -233,14 +237,15 @@ func (l *streamLayer) dialsTo(id raft.ServerID) int {
 	return l.dialing[string(id)]
 }
 
-// hasUsedConn reports whether a connection to a member's present address has carried a response. Raft's transport pools no others.
-func (l *streamLayer) hasUsedConn(id raft.ServerID) bool {
+// hasIdleConn reports whether Raft's transport may have a connection to a member's present address in its pool, which it
+// does not expose.
+func (l *streamLayer) hasIdleConn(id raft.ServerID) bool {
 	key, _ := l.ServerAddr(id) // it never fails
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.conns {
-		if c.key == key && c.lastResponse.Load() != 0 {
+		if c.key == key && c.isAnswered.Load() {
 			return true
 		}
 	}

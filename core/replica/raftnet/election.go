@@ -27,14 +27,16 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	return t.askVoter(id, func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
-// askVoter calls send, unless earlier rounds of the election are still connecting to the voter. Raft starts a round after
-// each timeout, and each would add a TLS handshake. On a node that is short of CPU time, those would delay each other until
-// all of them time out, and no leader would ever be elected. A connection that is too late for its round serves the next one.
+// askVoter calls send, unless that needs a new connection while earlier rounds of the election are still connecting to the
+// voter. Raft starts a round after each timeout, and each would add a TLS handshake. On a node that is short of CPU time,
+// those would delay each other until all of them time out. A connection that is too late for its round serves the next one.
 func (t *Transport) askVoter(id raft.ServerID, send func() error) error {
-	if t.layer.dialsTo(id) >= maxElectionDials {
-		return errStillConnecting
-	}
-	return t.onLiveConn(id, send)
+	return t.onLiveConn(id, func() error {
+		if !t.layer.hasIdleConn(id) && t.layer.dialsTo(id) >= maxElectionDials {
+			return errStillConnecting
+		}
+		return send()
+	})
 }
 
 // onLiveConn calls send, and retries if it fails quickly on a pooled connection, as it does if the peer has closed that.
@@ -44,7 +46,7 @@ func (t *Transport) askVoter(id raft.ServerID, send func() error) error {
 func (t *Transport) onLiveConn(id raft.ServerID, send func() error) error {
 	began := time.Now()
 	for retries := 0; ; retries++ {
-		mayBeStale := t.layer.hasUsedConn(id)
+		mayBeStale := t.layer.hasIdleConn(id)
 		err := send()
 		if err == nil || !mayBeStale || retries == idleConns || time.Since(began) >= RPCTimeout/2 {
 			return err

@@ -152,3 +152,85 @@ func TestVoteIsNotRepeatedIfANewConnectionFails(t *testing.T) {
 	expectOneHandshake("with a connection that the voter has closed")
 	expectOneHandshake("without a connection")
 }
+
+// After a partition, a connection that was open may work again before new ones do.
+func TestHangingDialsDoNotBlockAPooledConnection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		healed := make(chan struct{})
+		var c *candidate
+		c = newCandidate(t, func(ctx context.Context) (net.Conn, error) {
+			if c.dials.Load() == 1 {
+				return &stalledConn{Conn: answering(3), until: healed}, nil
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+
+		// The first round waits for its response, and the later ones cannot connect.
+		var requests sync.WaitGroup
+		defer requests.Wait()
+		for range 5 {
+			requests.Go(func() { _ = c.preVote() })
+			synctest.Wait()
+		}
+		close(healed)
+		synctest.Wait()
+
+		if err := errors.Join(c.preVote(), c.vote()); err != nil {
+			t.Errorf("with a connection in the pool: %v", err)
+		}
+
+		// The voter has closed that connection now, and the retry would have to dial.
+		if err := c.preVote(); !errors.Is(err, errStillConnecting) || c.dials.Load() != 3 {
+			t.Errorf("got %v after %d dials, want %v after 3", err, c.dials.Load(), errStillConnecting)
+		}
+	})
+}
+
+// A connection that waits for a response is of no use to the next round.
+func TestSlowResponseDoesNotLiftTheLimitOnDials(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		open := make(chan struct{})
+		close(open)
+		first := &stalledConn{Conn: answering(2), until: open}
+
+		var c *candidate
+		c = newCandidate(t, func(ctx context.Context) (net.Conn, error) {
+			if c.dials.Load() == 1 {
+				return first, nil
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		if err := c.preVote(); err != nil {
+			t.Fatal(err)
+		}
+
+		response := make(chan struct{})
+		first.until = response
+		var requests sync.WaitGroup
+		defer requests.Wait()
+		defer close(response)
+		for range 10 {
+			requests.Go(func() { _ = c.preVote() })
+			synctest.Wait()
+		}
+
+		if dials := c.dials.Load(); dials != 3 {
+			t.Errorf("got %d dials, want the first and two more", dials)
+		}
+	})
+}
+
+// A stalledConn receives nothing until a channel is closed.
+type stalledConn struct {
+	net.Conn
+	until chan struct{}
+}
+
+func (c *stalledConn) Read(p []byte) (int, error) {
+	<-c.until
+	return c.Conn.Read(p)
+}
