@@ -32,8 +32,9 @@ type Pool struct {
 	opts   []grpc.DialOption
 	log    *slog.Logger
 
-	mu    sync.Mutex // guards the field below
-	conns map[string]pooledConn
+	mu     sync.Mutex // guards the fields below
+	conns  map[string]pooledConn
+	closed bool
 }
 
 // A pooledConn leads to the node that had its address when it was made, even if that node has moved: see package addressbook.
@@ -61,6 +62,9 @@ func NewPool(set *shards.Set, creds *pki.Credentials, dial dialer.Dial, log *slo
 func (p *Pool) Conn(address string) (*grpc.ClientConn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.closed {
+		return nil, fmt.Errorf("connect to node at %s: %w", address, net.ErrClosed)
+	}
 	if c, exists := p.conns[address]; exists {
 		return c.ClientConn, nil
 	}
@@ -94,8 +98,14 @@ func (p *Pool) Prune(state *rpc.ControlState) {
 	}
 }
 
-// Close closes all connections.
-func (p *Pool) Close() { p.Prune(nil) }
+// Close closes all connections. Conn opens no more after that.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+
+	p.Prune(nil)
+}
 
 // Statuses queries all other nodes for their status: see CallOthers.
 func (p *Pool) Statuses(ctx context.Context) (nodes []*rpc.NodeStatus, unreachable []string) {
