@@ -12,12 +12,13 @@ import (
 const (
 	// idleConns is how many unused connections to one peer Raft's transport keeps.
 	idleConns = 3
-	// maxElectionDials bounds a candidate's concurrent attempts to connect to one voter. One round needs a connection for
-	// the pre-vote, and another for the vote if the other voters were faster.
+	// maxElectionDials bounds a candidate's concurrent attempts to connect to one voter. One round may need two: if the
+	// other voters grant the pre-vote first, the request for the vote follows while the first dial is still running.
 	maxElectionDials = 2
 )
 
-var errStillConnecting = errors.New("earlier attempts to connect have not ended yet")
+// errStillConnecting names the possible causes, because it comes before the error of the dial, which the log then omits as a repetition.
+var errStillConnecting = errors.New("still connecting to this voter: it is unreachable or frozen, or one of the two nodes is short of CPU time")
 
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return t.askVoter(id, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
