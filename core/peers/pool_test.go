@@ -3,7 +3,6 @@ package peers
 import (
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -13,21 +12,8 @@ import (
 // A node that is closed while it joins goes on to its next seed. Nothing would close that connection.
 func TestClosedPoolOpensNoConnection(t *testing.T) {
 	t.Parallel()
-	ca, err := pki.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := ca.Issue(pki.Core, "n1", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	creds, err := cert.Credentials()
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	const seed = "127.0.0.1:7000" // gRPC does not dial before the first call
-	pool := NewPool(shards.NewSet(&rpc.Node{Id: "n1"}), creds, nil, slog.New(slog.DiscardHandler))
+	const seed = "127.0.0.1:7000" // gRPC neither dials nor uses the credentials before the first call
+	pool := NewPool(shards.NewSet(&rpc.Node{Id: "n1"}), &pki.Credentials{}, nil, slog.New(slog.DiscardHandler))
 	if _, err := pool.Conn(seed); err != nil {
 		t.Fatal(err)
 	}
