@@ -13,6 +13,13 @@ func (s *site) report(reporter string, seq uint64) {
 	s.do(protocol.OK, reporter, rpc.Rank_MEMBER, &rpc.Moderate{Action: protocol.Report, Seq: seq})
 }
 
+// muteElsewhere mutes a user in a room other than the site's.
+func (s *site) muteElsewhere(user, name string, durationMS uint64) {
+	s.t.Helper()
+	mute := &rpc.Moderate{Room: "other", Actor: "mia", Rank: uint32(rpc.Rank_MODERATOR), Action: protocol.Mute, User: user, UserName: name, DurationMs: durationMS}
+	s.result(protocol.OK, s.must(s.now, fromLeader(moderate(mute))))
+}
+
 // erase does what core does for an erasure, and returns control's record of it.
 func (s *site) erase(user string) *rpc.Erasure {
 	s.t.Helper()
@@ -39,19 +46,30 @@ func (s *site) wantWaiting(want ...string) {
 func TestRepeatedErasureKeepsLaterCopies(t *testing.T) {
 	s := siteAt(t, rpc.Level)
 	s.say(protocol.OK, "troll", "old", 0)
-	erasure := s.erase("troll")
+	s.muteElsewhere("troll", "Before", 60_000)
+
+	// The erasure is interrupted before it reaches the mute's name, so the restore has to repeat it.
+	s.wait(10)
+	erasure := &rpc.Erasure{User: "troll", Rooms: "*", TimeMs: s.WallTimeMS()}
+	s.do(protocol.OK, "olga", rpc.Rank_OPERATOR, &rpc.Moderate{Action: protocol.Purge, User: "troll", Erasure: true})
+	s.wait(10)
 
 	seq := s.say(protocol.OK, "troll", "new", 0).Seq
 	s.pin(seq)
 	s.report("bob", seq)
 	s.hold(protocol.OK, "troll", "k", "held")
-	s.banTroll("Troll", 0) // the name makes the restore repeat the erasure
+	s.muteElsewhere("troll", "", 90_000)
+	s.banTroll("After", 0)
 
 	restored := s.backUp().withSettingsOf(s, erasure)
 
 	restored.wantWaiting("new", "held")
 	if got := restored.settings().GetPinned().GetText(); got != "new" {
 		t.Errorf("the pin is %q, want the message from after the erasure", got)
+	}
+	restored.wantTrollNamed("After")
+	if restored.stores("Before") {
+		t.Error("the store still has the name that the second mute has taken over from the first")
 	}
 }
 

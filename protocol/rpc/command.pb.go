@@ -1531,9 +1531,10 @@ type Sanction struct {
 	Rank          uint32                 `protobuf:"varint,4,opt,name=rank,proto3" json:"rank,omitempty"`                      // of whoever gave it
 	Actor         string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
-	OverMs        int64                  `protobuf:"varint,7,opt,name=over_ms,json=overMs,proto3" json:"over_ms,omitempty"` // the shard's time when it ends; 0: until_ms
-	Rooms         string                 `protobuf:"bytes,8,opt,name=rooms,proto3" json:"rooms,omitempty"`                  // of PatternSanctions: the pattern
-	Name          string                 `protobuf:"bytes,9,opt,name=name,proto3" json:"name,omitempty"`                    // the user's display name, from level 6 on. Only lists show it, so edges' copies need not be current
+	OverMs        int64                  `protobuf:"varint,7,opt,name=over_ms,json=overMs,proto3" json:"over_ms,omitempty"`     // the shard's time when it ends; 0: until_ms
+	Rooms         string                 `protobuf:"bytes,8,opt,name=rooms,proto3" json:"rooms,omitempty"`                      // of PatternSanctions: the pattern
+	Name          string                 `protobuf:"bytes,9,opt,name=name,proto3" json:"name,omitempty"`                        // the user's display name, from level 6 on. Only lists show it, so edges' copies need not be current
+	NamedMs       int64                  `protobuf:"varint,10,opt,name=named_ms,json=namedMs,proto3" json:"named_ms,omitempty"` // the wall-clock time at which name was set. An earlier erasure that a restore repeats leaves it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1629,6 +1630,13 @@ func (x *Sanction) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *Sanction) GetNamedMs() int64 {
+	if x != nil {
+		return x.NamedMs
+	}
+	return 0
 }
 
 // PatternSanctions are what users may not do in all rooms whose name matches a pattern,
@@ -3485,7 +3493,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"reportedIn\x12\x1a\n" +
 	"\bdecision\x18\x06 \x01(\x04R\bdecision\x12\x16\n" +
 	"\x06origin\x18\a \x01(\x04R\x06origin\x12\x1a\n" +
-	"\boperator\x18\b \x01(\tR\boperator\"\xd6\x01\n" +
+	"\boperator\x18\b \x01(\tR\boperator\"\xf1\x01\n" +
 	"\bSanction\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
@@ -3495,7 +3503,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x17\n" +
 	"\aover_ms\x18\a \x01(\x03R\x06overMs\x12\x14\n" +
 	"\x05rooms\x18\b \x01(\tR\x05rooms\x12\x12\n" +
-	"\x04name\x18\t \x01(\tR\x04name\"d\n" +
+	"\x04name\x18\t \x01(\tR\x04name\x12\x19\n" +
+	"\bnamed_ms\x18\n" +
+	" \x01(\x03R\anamedMs\"d\n" +
 	"\x10PatternSanctions\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x126\n" +
 	"\tsanctions\x18\x02 \x03(\v2\x18.barrage.rpc.v1.SanctionR\tsanctions\"~\n" +

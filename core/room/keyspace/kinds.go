@@ -20,7 +20,7 @@ package keyspace
 //	u roomkey edge user        sessions of a user on an edge, and its name; from level 3 on maybe its profile
 //	t roomkey seq              tombstone of message seq: the seq of its retraction (uvarint)
 //	x roomkey user             purge of what a user wrote: the seq of the latest one (uvarint)
-//	s length room kind user    sanction, kind m (mute) or b (ban): until, rank (uvarints), actor, reason; optionally its end by the shard's clock, and the display name
+//	s length room kind user    sanction, kind m (mute) or b (ban): until, rank (uvarints), actor, reason; optionally its end by the shard's clock, and the display name with its time
 //	w room                     slow mode that moderators have set, ms (uvarint)
 //	a index                    rpc.AuditRecord
 //

@@ -1,7 +1,6 @@
 package sanction
 
 import (
-	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -11,27 +10,31 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/addition"
 )
 
-// nameOf returns the display name to keep with the sanction that a command gives. Moderators look for people by name, and a
-// purge has usually removed it from the history.
-func (t *Table) nameOf(m *rpc.Moderate) string {
+// nameOf returns the display name to keep with the sanction that a command gives, and since when it is kept. Moderators look
+// for people by name, and a purge has usually removed it from the history.
+func (t *Table) nameOf(m *rpc.Moderate) (name string, namedMS int64) {
 	if t.tx.Level < addition.LevelSanctionNames || len(m.UserName) > protocol.MaxName {
-		return ""
+		return "", 0
 	}
 
 	previous := rpc.FindSanction(t.State(m.Room), m.User, m.Action)
-	return cmp.Or(m.UserName, previous.GetName())
+	if m.UserName == "" || m.UserName == previous.GetName() {
+		return previous.GetName(), previous.GetNamedMs()
+	}
+	return m.UserName, t.tx.WallTimeMS()
 }
 
-// HasName reports whether a sanction in a room of the pattern has the user's display name.
+// HasName reports whether a sanction in a room of the pattern has a display name of the user that the current erasure covers.
 func (t *Table) HasName(user, pattern string) bool { return len(t.roomsWithName(user, pattern)) > 0 }
 
 // EraseName removes the user's display name from the sanctions in the rooms of a pattern. They stay in force.
 func (t *Table) EraseName(user, pattern string) {
 	for _, room := range t.roomsWithName(user, pattern) {
 		mod := t.byName[room]
-		for _, named := range namedSanctions(mod.state, user) {
+		for _, named := range t.namedSanctions(mod.state, user) {
 			erased := proto.CloneOf(named)
 			erased.Name = ""
+			erased.NamedMs = 0
 			t.setModeration(mod, mod.state.With(erased))
 			t.storeSanction(room, erased)
 		}
@@ -45,7 +48,7 @@ func (t *Table) roomsWithName(user, pattern string) (rooms []string) {
 	}
 
 	for room, mod := range t.byName {
-		if len(namedSanctions(mod.state, user)) > 0 && protocol.MatchPattern(pattern, room) {
+		if len(t.namedSanctions(mod.state, user)) > 0 && protocol.MatchPattern(pattern, room) {
 			rooms = append(rooms, room)
 		}
 	}
@@ -53,9 +56,11 @@ func (t *Table) roomsWithName(user, pattern string) (rooms []string) {
 	return rooms
 }
 
-func namedSanctions(state *rpc.ModerationState, user string) (named []*rpc.Sanction) {
+// namedSanctions returns the user's sanctions with a name that the current erasure covers.
+func (t *Table) namedSanctions(state *rpc.ModerationState, user string) (named []*rpc.Sanction) {
 	for _, action := range [...]string{protocol.Ban, protocol.Mute} {
-		if sanction := rpc.FindSanction(state, user, action); sanction.GetName() != "" {
+		sanction := rpc.FindSanction(state, user, action)
+		if sanction.GetName() != "" && t.tx.Erases(sanction.NamedMs) {
 			named = append(named, sanction)
 		}
 	}

@@ -25,6 +25,7 @@ func (t *Table) storeSanction(name string, sanction *rpc.Sanction) {
 	}
 	if sanction.Name != "" {
 		v = keyspace.AppendText(v, sanction.Name)
+		v = binary.AppendUvarint(v, uint64(sanction.NamedMs))
 	}
 	t.tx.Put(sanctionKey(name, sanction), v)
 }
@@ -59,6 +60,7 @@ func Decode(key, content []byte) (room string, sanction *rpc.Sanction, ok bool) 
 	sanction.OverMs = int64(f.Optional())
 	if len(f.Rest) > 0 {
 		sanction.Name = f.Text()
+		sanction.NamedMs = int64(f.Optional())
 	}
 
 	switch key[roomEnd] {

@@ -82,7 +82,7 @@ func (t *Table) HasRoom(match func(string) bool) bool {
 // sanctionOf returns the sanction that a command gives.
 func (t *Table) sanctionOf(m *rpc.Moderate) *rpc.Sanction {
 	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: m.Rank, Actor: m.Actor, Reason: m.Reason}
-	sanction.Name = t.nameOf(m)
+	sanction.Name, sanction.NamedMs = t.nameOf(m)
 
 	if m.DurationMs != 0 {
 		// The end is kept by two clocks. UntilMs is the wall-clock time that users see. OverMs is the same moment by the
