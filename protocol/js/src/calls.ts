@@ -1,9 +1,10 @@
 // Commands that are safe to repeat, such as `history` and `moderate`. Each waits for a connection, and is sent again after a
 // reconnect, until it gets a reply or its deadline passes.
+import { type Author, checkAuthor } from "./author.js";
 import { maxPagesInFlight } from "./bounds.js";
 import { after, backOff, type Due } from "./clock.js";
 import { aborted, type Deadline, onAbort, timedOut } from "./deadline.js";
-import { authorUnknown, type BarrageError, userChanged, withDetails } from "./errors.js";
+import { type BarrageError, withDetails } from "./errors.js";
 import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { type Link, offlineCause } from "./link.js";
@@ -16,8 +17,7 @@ interface Call {
   readonly deadline: Deadline;
   /** The command is not safe to repeat. If the connection breaks, the call resolves to an empty frame. */
   readonly once: boolean;
-  /** Who made the call, if that is known yet. */
-  user?: string;
+  readonly author: Author;
   inFlight: boolean;
   /** An earlier attempt may have reached the server. */
   maybeSent: boolean;
@@ -54,7 +54,7 @@ export class Calls {
         command,
         deadline,
         once,
-        user: this.link.actingUser,
+        author: this.link.author,
         inFlight: false,
         maybeSent: false,
         retryAt: 0,
@@ -88,22 +88,11 @@ export class Calls {
     for (const call of this.pending) this.giveUp(call, error);
   }
 
-  /** Sets the user of the calls that have none yet. Without one they fail, except for page reads. */
-  attribute(user?: string): void {
+  /** Fails the calls that could otherwise be carried out in another user's name. Page reads continue. */
+  checkAuthors(): void {
     for (const call of this.pending) {
-      call.user ??= user;
-      if (call.user === undefined && !isPage(call)) this.giveUp(call, authorUnknown());
-    }
-  }
-
-  /**
-   * Fails the pending calls of any other user, so that they are not carried out in this user's name. Page reads
-   * continue.
-   */
-  setUser(user: string): void {
-    for (const call of this.pending) {
-      call.user ??= user;
-      if (call.user !== user && !isPage(call)) this.giveUp(call, userChanged(call.user, user));
+      const error = checkAuthor(call.author, this.link.actingUser);
+      if (error && !isPage(call)) this.giveUp(call, error);
     }
   }
 

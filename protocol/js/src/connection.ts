@@ -1,5 +1,6 @@
 // Keeps the client connected while something needs a connection. Two sessions may overlap, so that a move to another edge
 // interrupts nothing. All timed work happens in `tick`.
+import type { Author } from "./author.js";
 import { Calls } from "./calls.js";
 import { userOf } from "./claims.js";
 import { type Due, now, Ticker } from "./clock.js";
@@ -25,10 +26,11 @@ export class Connection implements Link {
   endedBy?: BarrageError;
   session?: Session;
   oldSession?: Session;
-  actingUser?: string;
+  author: Author = {};
   isSignedOut = false;
   /** The application has called `reconnect()`, and neither a connection nor a sign-out has followed yet. */
   private userMayChange = false;
+  /** The user of the latest attempt's token, unless an edge has refused it, or `reconnect()` was called since. */
   tokenUser?: string;
   /** The resume token, which lets the next connection continue as this client. */
   resume?: string;
@@ -51,8 +53,7 @@ export class Connection implements Link {
   ) {
     this.log = debugLog(options.debug);
     this.tokens = new Tokens(options.token, () => this.time());
-    // A token is otherwise read only after discovery, which may be unreachable.
-    if (typeof options.token === "string") this.tokenUser = userOf(options.token);
+    this.tokenUser = this.fixedUser;
     this.dialer = new Dialer(options, {
       newAttempt: () => this.newAttempt(),
       tick: () => this.tick(),
@@ -64,9 +65,8 @@ export class Connection implements Link {
     });
   }
 
-  /** Whether `reconnect()` or a sign-out has put in doubt that `state.user` still has the device. */
-  get isUserInDoubt(): boolean {
-    return this.userMayChange || this.isSignedOut;
+  get actingUser(): string | undefined {
+    return this.author.user ?? undefined;
   }
 
   time(): number {
@@ -119,12 +119,10 @@ export class Connection implements Link {
     if (this.endedBy?.code === "closed") return;
 
     // Only what the application does from now on belongs to whoever connects next.
-    this.outbox.attribute(this.tokenUser);
-    this.calls.attribute(this.tokenUser);
+    this.nextAuthor();
 
     this.endedBy = undefined;
-    this.actingUser = undefined;
-    this.tokenUser = undefined;
+    this.tokenUser = this.fixedUser;
     this.userMayChange = true;
 
     this.stop({ phase: "connecting" });
@@ -143,14 +141,42 @@ export class Connection implements Link {
 
     this.endedBy = error;
     this.stop({ phase: "closed", error });
-    if (this.userMayHaveLeft || error.code === "token_refused") this.signOut();
-
     this.outbox.fail(error);
     this.calls.fail(error);
+
+    const hasUserLeft = error.code === "token_refused";
+    if (hasUserLeft) this.nextAuthor();
+    if (hasUserLeft || this.userMayHaveLeft) this.signOut();
+
     for (const room of this.rooms.values()) room.ended(error);
     this.tick();
 
     if (error.code !== "closed") warn(error);
+  }
+
+  /** The user of a token that cannot change. It is known even if no attempt gets as far as reading the token. */
+  private get fixedUser(): string | undefined {
+    const { token } = this.options;
+    return typeof token === "string" ? userOf(token) : undefined;
+  }
+
+  /** Somebody else may have the device from now on. This is the last chance to name the previous author. */
+  private nextAuthor(): void {
+    this.author.user ??= this.tokenUser ?? null;
+    this.author = {};
+    this.authorChanged();
+  }
+
+  private authorChanged(): void {
+    this.outbox.checkAuthors();
+    this.calls.checkAuthors();
+    for (const room of this.rooms.values()) room.authorChanged();
+  }
+
+  private setTokenUser(user?: string): void {
+    const isAnotherUser = this.tokenUser !== undefined && this.tokenUser !== user;
+    if (isAnotherUser && this.actingUser === undefined) this.nextAuthor();
+    this.tokenUser = user;
   }
 
   private get userMayHaveLeft(): boolean {
@@ -220,7 +246,7 @@ export class Connection implements Link {
 
   private async open(session: Session, endpoint: string): Promise<void> {
     const token = await this.tokens.get();
-    if (!session.endedAt) this.tokenUser = userOf(token);
+    if (!session.endedAt) this.setTokenUser(userOf(token));
 
     session.open(this.options.WebSocket ?? optionalWebSocket(), endpoint, {
       token,
@@ -278,11 +304,12 @@ export class Connection implements Link {
     this.heartbeat.connected(session);
 
     this.resume = connected.resume;
-    this.actingUser = user;
     this.userMayChange = false;
     this.isSignedOut = false;
-    this.outbox.setUser(user);
-    this.calls.setUser(user);
+
+    if (this.actingUser === undefined) this.author.user = user;
+    else if (this.actingUser !== user) this.author = { user };
+    this.authorChanged();
 
     if (this.session) this.dialer.disconnected(this.session);
     this.oldSession?.end();

@@ -132,7 +132,7 @@ export const userChanged = (from: string, to: string) =>
 export const authorUnknown = () =>
   new BarrageError(
     "user_changed",
-    "The author was still unknown at a reconnect() or a reload, so try again. For the same user, call wake(), not reconnect()",
+    "The author was still unknown at a reconnect(), so try again. For the same user, call wake(), not reconnect()",
   );
 
 /** The server's error for a command, or its reason for closing the connection. */

@@ -1,4 +1,5 @@
 // The internal interfaces between the connection and its users: rooms, calls and the outbox.
+import type { Author } from "./author.js";
 import type { Log } from "./debug.js";
 import type { BarrageError } from "./errors.js";
 import type { Frame } from "./read.js";
@@ -13,10 +14,10 @@ export interface Link {
   /** The current session, and the previous one while it still has replies outstanding. */
   readonly session?: Session;
   readonly oldSession?: Session;
-  /** The user in whose name the application acts. Unknown before the first connection, and after `reconnect()`. */
+  /** The author of what the application does now. */
+  readonly author: Author;
+  /** The user of `author`. Unknown before the first connection, and after `reconnect()`. */
   readonly actingUser?: string;
-  /** The user of the latest attempt's token, unless an edge has refused it, or `reconnect()` was called since. */
-  readonly tokenUser?: string;
   /** The previous user may have left, and no connection can tell who has the device now. */
   readonly isSignedOut?: boolean;
   readonly log?: Log;
@@ -38,6 +39,8 @@ export interface OpenRoom {
   tokenRenewed(): void;
   /** The application has called `reconnect()`, so the user or the rights may change. */
   restarted(): void;
+  /** There is a new `author`, or a connection has named it. */
+  authorChanged(): void;
   /** `isSignedOut` has become true. */
   signedOut(): void;
   /** The application has changed the list of ignored users. */

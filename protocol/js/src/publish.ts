@@ -1,11 +1,12 @@
 // The outbox. Each publish is retried with the same key, across reconnects, until it gets a final reply or times out. Publishes
 // to the same room stay in order (docs/reference/protocol.md, section 5).
+import { type Author, checkAuthor } from "./author.js";
 import { maxPending } from "./bounds.js";
 import { randomKey, size, toBase64 } from "./bytes.js";
 import { checkCallOptions, checkedDraft, checkString } from "./check.js";
 import { backOff, between, type Due, now } from "./clock.js";
 import { aborted, type Deadline, deadlineOf, onAbort, timedOut } from "./deadline.js";
-import { authorUnknown, BarrageError, temporary, userChanged, withDetails } from "./errors.js";
+import { BarrageError, temporary, withDetails } from "./errors.js";
 import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { maxClientFrame, maxPublishTimeout } from "./limits.js";
@@ -36,8 +37,6 @@ export class Publish {
   draft: Draft = {};
   encoded: wire.Publish = {};
   deadline: Deadline = { at: 0 };
-  /** Who wrote it, if that is known yet. Null means that nothing can tell any more, as after a reload. */
-  user?: string | null;
   /** Sent and awaiting a reply. */
   inFlight = false;
   /** An earlier attempt may have reached the server. */
@@ -53,6 +52,7 @@ export class Publish {
   constructor(
     readonly room: string,
     readonly key: string,
+    readonly author: Author,
   ) {
     this.outcome = new Promise((resolve, reject) => {
       this.resolve = resolve;
@@ -98,6 +98,8 @@ export class Publish {
 
 /** What the caller knows about a publish besides its content. */
 export interface Circumstances {
+  /** Who wrote it, if that was before a reload. */
+  author?: Author;
   /** An earlier attempt may have reached the server. */
   maybeSent?: boolean;
   /** The publish fails with this error and is not sent. */
@@ -136,10 +138,9 @@ export class Outbox {
 
   /** Never throws: errors are the outcome of the result. */
   add(room: string, message: string | Draft, options: PublishOptions, circumstances: Circumstances): Publish {
-    const { maybeSent = false, refusal, epoch } = circumstances;
-    const publish = new Publish(room, options.key ?? randomKey());
+    const { author = this.link.author, maybeSent = false, refusal, epoch } = circumstances;
+    const publish = new Publish(room, options.key ?? randomKey(), author);
     publish.maybeSent = maybeSent || this.keysInDoubt.includes(publish.key);
-    publish.user = this.link.actingUser;
 
     try {
       publish.prepare(message, options, epoch);
@@ -186,19 +187,11 @@ export class Outbox {
     return [...this.pending].filter((publish) => publish.room === room);
   }
 
-  /** Sets the user of the publishes that have none yet. Without one they fail, because they must not go out as another's. */
-  attribute(user?: string): void {
+  /** Fails the publishes that could otherwise go out in another user's name. */
+  checkAuthors(): void {
     for (const publish of this.pending) {
-      if (publish.user === undefined) publish.user = user ?? null;
-      if (publish.user === null) publish.fail(authorUnknown());
-    }
-  }
-
-  /** One user's messages are never published in the name of another. */
-  setUser(user: string): void {
-    this.attribute(user);
-    for (const publish of this.pending) {
-      if (publish.user !== user) publish.fail(userChanged(publish.user!, user));
+      const error = checkAuthor(publish.author, this.link.actingUser);
+      if (error) publish.fail(error);
     }
   }
 

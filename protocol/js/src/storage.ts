@@ -7,10 +7,10 @@ import type { ClientOptions, Danmaku, Draft, StorageLike } from "./types.js";
 
 /**
  * The stored form. Pages with older versions of the SDK read and write it too. `until` is in Unix milliseconds. Those versions
- * write no `author`, and mean `user`. An `author` of null is unknown.
+ * write no `author`, and mean `user`.
  */
 type Saved = [user: string | null, resume: string | null, publishes: SavedPublish[]];
-type SavedPublish = [publish: wire.Publish, until: number, author?: string | null];
+type SavedPublish = [publish: wire.Publish, until: number, author?: string];
 
 /** Storage may be full, blocked or contain foreign data. In that case nothing survives a page reload. */
 function withStorage(options: ClientOptions, use: (storage: StorageLike, name: string) => void): void {
@@ -25,11 +25,12 @@ export function save(options: ClientOptions, connection: Connection, resume?: st
   withStorage(options, (storage, name) => {
     storage.removeItem(name); // leave no stale state behind if the new state does not fit
 
-    const { outbox, state, tokenUser, isUserInDoubt } = connection;
+    const { outbox, state, tokenUser } = connection;
     const publishes: SavedPublish[] = [];
-    for (const { encoded, deadline, user = tokenUser } of outbox.pending) {
-      // The stored user may see the text of an unknown author, so it is left out if that user may have gone.
-      if (user || !isUserInDoubt) publishes.push([encoded, Date.now() + deadline.at - now(), user ?? null]);
+    for (const { encoded, deadline, author } of outbox.pending) {
+      // The next page could neither send nor show the message of an unknown author.
+      const user = author.user ?? tokenUser;
+      if (user !== undefined) publishes.push([encoded, Date.now() + deadline.at - now(), user]);
     }
 
     const saved: Saved = [state.user ?? null, resume ?? null, publishes];
@@ -49,7 +50,9 @@ export function restore(options: ClientOptions, connection: Connection): void {
     connection.resume = resume ?? undefined;
     connection.state = { ...connection.state, user: user ?? undefined };
 
-    for (const [encoded, until, author = user ?? undefined] of publishes) {
+    for (const [encoded, until, author = user] of publishes) {
+      if (author === null) continue;
+
       const { room = "", key, text, kind, data, reply_to: replyTo, reply_epoch: replyEpoch, danmaku, traceparent } = encoded;
       const timeout = until - Date.now();
       if (!(timeout > 0)) continue; // after the timeout, the server may have forgotten the key
@@ -58,8 +61,7 @@ export function restore(options: ClientOptions, connection: Connection): void {
       const draft: Draft = { text, kind, replyTo, replyEpoch, traceparent, data: data ? fromBase64(data) : undefined };
       if (danmaku) draft.danmaku = { at, ...style } as Danmaku;
 
-      const publish = connection.outbox.add(room, draft, { key, timeout }, { maybeSent: author !== null });
-      publish.user = author;
+      connection.outbox.add(room, draft, { key, timeout }, { author: { user: author }, maybeSent: true });
     }
   });
 }

@@ -206,6 +206,7 @@ function phoneOf({ server, client, pass }, hasTokensOffline, options) {
 }
 
 const senders = (server) => server.room("lobby").messages.map(({ sender, text }) => `${sender}: ${text}`);
+const texts = (room) => room.messages.map(({ text }) => text);
 
 // The first user connects, unless it is "-". The second one writes without a network, and the third one connects.
 const handovers = [
@@ -248,11 +249,26 @@ for (const users of handovers) {
       assert.equal((await published)?.code === "user_changed", !isSent);
       assert.equal((await reported)?.code === "user_changed", !isSent);
 
-      // The text of an unknown author is kept, unless the user is known to have changed.
-      const isKept = !hasTokensOffline && [last, "-"].includes(first);
+      assert.deepEqual(texts(phone.room), isSent ? ["hello"] : []);
+    });
+
+    test(`a failed line is shown only to its author: ${circumstances}`, async (t) => {
+      const world = setup(t);
+      const phone = phoneOf(world, hasTokensOffline);
+      await goOffline(phone);
+      outcome(phone.room.publish("hello", { timeout: 100 }));
+      await world.pass(200);
+      assert.deepEqual(texts(phone.room), ["hello"]);
+
+      await phone.signIn(last);
+      if (!isSent) assert.deepEqual(texts(phone.room), []);
+
+      phone.setOnline(true);
+      phone.client.wake();
+      await world.pass(2000);
       assert.deepEqual(
-        phone.room.messages.map(({ status }) => status),
-        isSent ? ["sent"] : isKept ? ["failed"] : [],
+        phone.room.messages.map(({ sender, status }) => [sender, status]),
+        isSent ? [[writer, "failed"]] : [],
       );
     });
 
@@ -313,6 +329,74 @@ test("a failed line of a user who never connected does not return with the previ
     phone.room.messages.map(({ text, status }) => [text, status]),
     [["from ada", "failed"]],
   );
+});
+
+for (const first of ["-", "ada", "eve"]) {
+  test(`a failed line stays with the user who connects next, without any token before: ${first}, ada`, async (t) => {
+    const world = setup(t);
+    const phone = phoneOf(world, false);
+    phone.user = first;
+    phone.setOnline(first !== "-");
+    await phone.start();
+
+    phone.setOnline(false);
+    await phone.signIn("ada");
+    outcome(phone.room.publish("hello", { timeout: 100 }));
+    await world.pass(200);
+
+    phone.setOnline(true);
+    phone.client.wake();
+    await world.pass(2000);
+    await phone.room.retry(phone.room.messages[0]);
+
+    assert.deepEqual(senders(world.server), ["ada: hello"]);
+  });
+}
+
+test("a line is hidden from the next user before any attempt has failed", async (t) => {
+  const world = setup(t);
+  const phone = phoneOf(world, true);
+  await phone.start();
+  await phone.room.publish("from ada");
+
+  world.server.hold("connect");
+  await phone.signIn("bob");
+  outcome(phone.room.publish("from bob"));
+  await phone.signIn("ada");
+
+  assert.deepEqual(texts(phone.room), ["from ada"]);
+});
+
+test("a token of another user ends an author's turn, even without reconnect()", async (t) => {
+  const world = setup(t);
+  const phone = phoneOf(world, true);
+  phone.user = "bob";
+  phone.setOnline(false);
+  await phone.start();
+  outcome(phone.room.publish("failed", { timeout: 100 }));
+  outcome(phone.room.publish("pending"));
+  await world.pass(200);
+
+  phone.user = "ada";
+  phone.setOnline(true);
+  phone.client.wake();
+  await world.pass(2000);
+
+  assert.equal(phone.room.state.phase, "joined");
+  assert.deepEqual(texts(phone.room), []);
+});
+
+test("with a fixed token, reconnect() loses nothing", async (t) => {
+  const { server, client, pass } = setup(t);
+  const ada = client(tokenOf("ada"));
+  const room = ada.room("lobby");
+
+  ada.reconnect();
+  outcome(room.publish("hello"));
+  ada.reconnect();
+  await pass(200);
+
+  assert.deepEqual(senders(server), ["ada: hello"]);
 });
 
 test("a failed reconnect() leaves the list alone if the new token is the same user's", async (t) => {
@@ -410,9 +494,9 @@ for (const [previous, hasTokensOffline, last, wantList] of [
   [null, true, "bob", ["sent"]],
   ["ada", true, "bob", ["sent"]],
   ["ada", true, "ada", []],
-  [null, false, "bob", ["failed"]],
-  ["bob", false, "bob", ["failed"]],
-  ["ada", false, "ada", ["failed"]],
+  [null, false, "bob", []],
+  ["bob", false, "bob", []],
+  ["ada", false, "ada", []],
   ["bob", false, "eve", []],
 ]) {
   const circumstances = `${previous}, bob, ${last}, ${hasTokensOffline ? "with" : "without"} tokens`;
@@ -447,25 +531,6 @@ for (const [previous, hasTokensOffline, last, wantList] of [
     });
   }
 }
-
-test("a stored message without a known author can be retried", async (t) => {
-  const world = setup(t);
-  const storage = storageOf("ada");
-  const phone = phoneOf(world, false, { storage });
-  phone.setOnline(false);
-  await phone.start();
-  outcome(phone.room.publish("hello"));
-  storage.kill(phone.client);
-
-  phone.setOnline(true);
-  await phone.start();
-  const [entry] = phone.room.messages;
-  assert.equal(entry.error.code, "user_changed");
-  assert.equal(entry.error.outcome, "not_sent");
-
-  await phone.room.retry(entry);
-  assert.deepEqual(senders(world.server), ["ada: hello"]);
-});
 
 test("setting the clock back does not change a publish's timeout", async (t) => {
   const { server, client, pass } = setup(t);

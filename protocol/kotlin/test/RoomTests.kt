@@ -2,6 +2,7 @@ package im.barrage.test
 
 import im.barrage.ErrorCode
 import im.barrage.Right
+import im.barrage.RoomEvent
 import im.barrage.TokenRefusedException
 import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.CoroutineScope
@@ -18,6 +19,14 @@ import kotlin.test.assertTrue
 private fun page(messages: String, more: Boolean = true) = """{"reply":{"messages":{"epoch":"e","more":$more,"messages":$messages}}}"""
 
 private fun ack(seq: Int, fields: String = "") = """{"reply":{"published":{"epoch":"e",$fields"seq":$seq}}}"""
+
+private const val NO_HISTORY = """{"role":"member","can":["publish"]}"""
+
+private fun Player.failReconnect() {
+    client.reconnect()
+    script("""{"closes":true}""")
+    script("""{"dial":true,"refused":true}""")
+}
 
 /** The list, the state and the events of a room. */
 val roomTests: Tests = mapOf(
@@ -222,17 +231,48 @@ val roomTests: Tests = mapOf(
             assertEquals(emptySet(), room.state.value.can)
         }()
     },
-    "history refills the list of a user who has reconnected in vain at first" to inRoom(MODERATOR) { room ->
-        client.reconnect()
-        script("""{"closes":true}""")
-        script("""{"dial":true,"refused":true}""")
+    "a user without history gets the list back after a failed reconnect" to inRoom(NO_HISTORY) { room ->
+        val seen = collect(room)
+        failReconnect()
         assertEquals(emptyList(), room.seqs)
         assertEquals(emptySet(), room.state.value.can)
 
-        resume()
-        script("""{"client":{"history":{"from":42}}}""")
-        script(page(messages(41..42)))
+        resume(rights = NO_HISTORY)
         assertEquals(listOf(41, 42), room.seqs)
+        assertEquals(listOf("41", "42", "Reset", "Restored"), seen)
+    },
+    "nothing reveals a signed-out user's list" to inRoom(NO_HISTORY) { room ->
+        client.ignore("bob")
+        failReconnect()
+        val seen = collect(room)
+        client.unignore("bob")
+        val second = client.room("r")
+        val seenBySecond = collect(second)
+
+        assertEquals(emptyList(), room.seqs + second.seqs)
+        assertEquals(emptyList(), seen + seenBySecond)
+
+        resume(user = "eve", rights = NO_HISTORY)
+        assertEquals(emptyList(), room.seqs + second.seqs)
+        assertEquals(listOf("Reset"), seen)
+    },
+    "a returning user does not get back what was retracted or is for moderators" to inRoom(MODERATOR) { room ->
+        push("""[{"seq":43,"sender":"bob","text":"m43","shadow":true}]""")
+        failReconnect()
+        val events = mutableListOf<RoomEvent>()
+        start { room.events.toList(events) }
+
+        val missed = """[{"seq":44,"retracts":41},{"seq":45,"sender":"bob","text":"m45"}]"""
+        script(
+            """
+            {"play":"again"}
+            {"client":{"join":{"since":43}}}
+            {"reply":{"joined":{"room":"r","epoch":"e","head":45,"recovered":true,"rights":$NO_HISTORY,"messages":$missed}}}
+            """,
+        )
+
+        assertEquals(listOf(42, 45), room.seqs)
+        assertEquals(listOf(42L), events.filterIsInstance<RoomEvent.Restored>().single().messages.map { it.seq })
     },
     "a page that was requested before a clear stays out of the list" to inRoom { room ->
         start { room.loadOlder() }

@@ -1,4 +1,5 @@
 // The sorted lines of a room's list: which of them are kept, which are shown, and where scrolling back continues.
+import type { Author } from "../author.js";
 import { maxDropped, maxEntries, maxNewer } from "../bounds.js";
 import type { Entry } from "../types.js";
 
@@ -46,8 +47,13 @@ export class Lines<T> {
   /** The cached result of `entries`; undefined after a change. */
   private shown?: readonly Entry<T>[] = [];
   private pause?: Pause;
-  /** Set while the list is concealed: the keys of the only lines that are shown. */
-  private exposedKeys?: Set<string | undefined>;
+  private isConcealed = false;
+  /** The authors of the lines that this client has published, by key. */
+  private readonly authors = new Map<string | undefined, Author>();
+  /** Whoever has the device now. */
+  private reader?: Author;
+  /** The user of the last connection. */
+  private lastUser?: string;
 
   constructor(
     readonly keep: number,
@@ -63,8 +69,7 @@ export class Lines<T> {
 
   /** Built when it is read, since a busy room changes far more often than it is drawn. */
   get entries(): readonly Entry<T>[] {
-    const isExposed = ({ entry }: Line<T>) => this.exposedKeys?.has(entry.key) ?? true;
-    this.shown ??= this.lines.filter((line) => !line.hidden && isExposed(line)).map((line) => line.entry);
+    this.shown ??= this.lines.filter((line) => !line.hidden && this.mayShow(line)).map((line) => line.entry);
     return this.shown;
   }
 
@@ -151,21 +156,46 @@ export class Lines<T> {
     return removed;
   }
 
-  /** Shows no line until `reveal`. The lines are still kept up to date. */
-  conceal(): void {
-    this.exposedKeys = new Set();
-    this.touch();
+  /**
+   * Whether the reader may see a line. What this client has published is only for its author: for the reader who has written it,
+   * or for the same user after a connection has named both.
+   */
+  mayShow({ entry }: Line<T>): boolean {
+    const author = this.authors.get(entry.key);
+    if (!author) return !this.isConcealed;
+    return author === this.reader || (author.user === this.lastUser && !this.isConcealed);
   }
 
-  /** Exempts the line with this key from `conceal`. */
-  expose(key: string): void {
-    this.exposedKeys?.add(key);
+  /** Notes the author of the line with this key, before that is added. */
+  setAuthor(key: string, author: Author): void {
+    const keysInUse = new Set(this.lines.map(({ entry }) => entry.key));
+    for (const known of this.authors.keys()) if (!keysInUse.has(known)) this.authors.delete(known);
+    this.authors.set(key, author);
+  }
+
+  /** Says who has the device now. Once a connection has named that user, what others have published here is removed. */
+  setReader(reader: Author): void {
+    const { user } = reader;
+    const previouslyShown = this.lines.filter((line) => this.mayShow(line));
+    this.reader = reader;
+    this.lastUser = user ?? this.lastUser;
+
+    const shown = this.lines.filter((line) => this.mayShow(line));
+    if (shown.length !== previouslyShown.length || shown.some((line, i) => line !== previouslyShown[i])) this.touch();
+    if (user === undefined) return;
+
+    this.remove(({ entry }) => this.authors.has(entry.key) && this.authors.get(entry.key)?.user !== user);
+  }
+
+  /** Shows only what the reader has written, until `reveal`. The other lines are still kept up to date. */
+  conceal(): void {
+    this.isConcealed = true;
     this.touch();
   }
 
   reveal(): void {
-    if (!this.exposedKeys) return;
-    this.exposedKeys = undefined;
+    if (!this.isConcealed) return;
+    this.isConcealed = false;
     this.touch();
   }
 

@@ -1,5 +1,6 @@
 // The list behind `room.messages`. It turns messages, gaps, retractions and the user's own publishes into lines. The result does
 // not depend on the order in which they arrive.
+import type { Author } from "../author.js";
 import { maxNewer } from "../bounds.js";
 import { globals } from "../globals.js";
 import { renderInterval } from "../times.js";
@@ -100,9 +101,9 @@ export class MessageList<T> {
     return lines.remove((line) => !isUnsent(line) && line.place.seq < seq);
   }
 
-  /** Removes everything. */
+  /** Removes everything but the unsent messages, which are shown only to their authors. */
   clear(): void {
-    this.lines.remove(() => true);
+    this.lines.remove((line) => !isUnsent(line));
     this.lines.reveal();
     this.lines.showNewest();
     this.undecided = [];
@@ -136,15 +137,25 @@ export class MessageList<T> {
   }
 
   /** Adds a message that the user is sending or retrying. */
-  pending(key: string, draft: Draft): void {
+  pending(key: string, draft: Draft, author: Author = {}): void {
     this.takeUnsent(key);
     if (this.lines.all.some(({ entry }) => entry.key === key)) return;
 
-    this.lines.expose(key);
+    this.lines.setAuthor(key, author);
     if (!this.hasPending()) this.pendingAfter = this.lines.end();
     // The entry keeps the epoch of the message that it answers, so that a retry cannot answer another one.
     const message = this.byUser({ ...this.blank(), ...contentOf(draft), epoch: draft.replyEpoch ?? this.epoch });
     this.lines.add({ seq: Infinity, rank: this.nextRank() }, { ...message, id: key, key, status: "pending", own: true });
+  }
+
+  /** Updates the sender of the unsent messages that are shown. The user may have been unknown when they were written. */
+  signUnsent(): void {
+    const { lines } = this;
+    const { user = "" } = this.options.user();
+    for (const line of lines.all) {
+      const isOutdated = isUnsent(line) && lines.mayShow(line) && line.entry.sender !== user;
+      if (isOutdated) lines.update(line, { ...line.entry, ...this.byUser(line.entry) });
+    }
   }
 
   delayed(key: string, retryAt: number): void {

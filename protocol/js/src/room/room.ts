@@ -76,7 +76,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
       missed: () => this.pager.recheck(),
     });
 
-    this.publisher = new Publisher(connection, connection.outbox, name, this.view.list);
+    this.publisher = new Publisher(connection.outbox, name, this.view.list);
     const received = () => (this.membership.isJoined ? this.receiver?.position.seq : undefined);
     this.pager = new Pager(connection, this.history, this.view, this.recent, received, () => this.state.can.history);
     this.view.hiddenUsers = ignored.hiddenIn(this.state);
@@ -84,6 +84,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   open(): void {
     this.connection.rooms.set(this.name, this);
+    this.authorChanged();
     this.publisher.open();
     if (this.connection.endedBy) this.ended(this.connection.endedBy);
     this.membership.join();
@@ -123,15 +124,9 @@ export class SharedRoom<T> implements OpenRoom, Member {
   continuesWith(reply: Read<wire.Joined>): boolean {
     if (!this.hasNewUser) return true;
 
-    if (!this.viewer.mayPassTo(rightsAtJoin(reply))) {
-      this.changeUser();
-      return false;
-    }
-
-    // Even a read-only user may have tried to publish.
-    this.view.list.lines.remove(({ entry }) => entry.own);
-    this.publisher.showPending();
-    return true;
+    const mayPass = this.viewer.mayPassTo(rightsAtJoin(reply));
+    if (!mayPass) this.changeUser();
+    return mayPass;
   }
 
   disconnected(): void {
@@ -144,8 +139,10 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   restarted(): void {
     this.expectsNewToken = true;
-    // Whoever has written since the sign-out may have left too.
-    if (this.connection.isSignedOut) this.signedOut();
+  }
+
+  authorChanged(): void {
+    this.view.list.lines.setReader(this.connection.author);
   }
 
   /**
@@ -161,7 +158,6 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.view.conceal(receiver?.position);
 
     this.setRights(undefined, outside);
-    this.publisher.showPending();
     if (receiver && !wasConcealed) this.view.reportReset("user");
   }
 
@@ -218,9 +214,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const isFirst = !this.receiver;
 
     // If the user has changed, the lines that the new one may not see are gone after this.
-    this.publisher.joined();
     this.view.list.lines.reveal();
-    if (this.wasConcealed) this.publisher.showPending();
     this.wasConcealed = false;
 
     const state = {
@@ -330,6 +324,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.rights = rights;
     if (rights) this.viewer.sawRights(rights);
     this.setState({ user: this.connection.state.user, ...(rights && stateOf(rights)), ...more });
+    this.view.list.signUnsent();
     this.ignoredChanged();
     this.watchMute();
     if (rights) this.pager.resume();
@@ -371,7 +366,6 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
     const phase = this.state.phase === "lost" ? {} : ({ phase: "joining", error: undefined } as const);
     this.setRights(undefined, { ...outside, ...phase });
-    this.publisher.showPending();
     this.view.reportReset("user");
   }
 
