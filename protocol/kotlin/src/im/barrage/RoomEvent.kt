@@ -25,7 +25,7 @@ public abstract class RoomEvent internal constructor() {
         public fun removes(message: Message): Boolean = test(message)
     }
 
-    /** Earlier [messages] have entered the list, from history or because their sender is no longer ignored. */
+    /** Earlier [messages] have entered the list, from history, because their sender is no longer ignored, or as the user is back. */
     public class Restored internal constructor(public val messages: List<Message>) : RoomEvent()
 
     /** The messages from [first] to [last] will not arrive. With [GapReason.EPOCH] their number is not known, and [last] is 0. */

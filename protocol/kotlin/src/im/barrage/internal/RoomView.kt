@@ -37,6 +37,7 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
     /** Adds a screen, which begins with what the others already have. The edge sends the recent messages only once. */
     fun add(screen: Screen) {
         screen.live.isHidden = ::isHidden
+        if (isSignedOut) screen.conceal()
 
         val position = reader.seq
         val longest = screens.maxByOrNull { it.live.textCount }
@@ -58,7 +59,11 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         setRules(reply.child("state") ?: Json(), newRights ?: Rights(reply.string("role")), reply.string("epoch"))
         members = reply.int("members")
         firstKept = reply.long("first")
+
+        // The reply may retract kept messages, so those return only after it. A join that does not resume keeps none.
+        val position = reader.seq?.takeIf { reply.flag("recovered") } ?: 0
         reader.joined(reply)
+        screens.forEach { it.reveal(upTo = position) }
     }
 
     fun receive(type: String, push: Json) {
@@ -84,13 +89,13 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         emit(RoomEvent.Reset(isUserChanged))
     }
 
-    /** Removes what the user has seen, because somebody else may have the device now. The position stays, in case the user returns. */
+    /** Conceals what the user has seen, because somebody else may have the device now. It is kept in case the user returns. */
     fun signedOut() {
         if (viewer.user == null || isSignedOut) return
         isSignedOut = true
 
         forgetRules()
-        onStart(reader.seq?.plus(1) ?: 0)
+        screens.forEach { it.conceal() }
         emit(RoomEvent.Reset(isUserChanged = true))
     }
 

@@ -29,6 +29,9 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     val shown: MessageList get() = paused ?: live
     val lists: List<MessageList> get() = listOfNotNull(live, paused)
 
+    /** While somebody else may have the device, the list is kept but the app sees none of it. */
+    private var isConcealed = false
+
     val messages = MutableStateFlow(emptyList<Message>())
     val state = MutableStateFlow(RoomState())
 
@@ -77,13 +80,27 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
         if (!isPaused) live.shrink()
     }
 
+    fun conceal() {
+        isConcealed = true
+        setPaused(false)
+    }
+
+    /** Shows the list again. The collectors have already been sent the messages after [upTo]. */
+    fun reveal(upTo: Long) {
+        if (!isConcealed) return
+        isConcealed = false
+
+        val kept = live.messages.filter { it.seq <= upTo }
+        if (kept.isNotEmpty()) emit(RoomEvent.Restored(kept))
+    }
+
     /** Tells the collectors of the earlier messages that [change] adds to the list. */
     fun restoring(change: () -> Unit) {
         val before = live.messages.toSet()
         change()
 
         val added = live.messages.filter { it !in before }
-        if (added.isNotEmpty()) emit(RoomEvent.Restored(added))
+        if (added.isNotEmpty() && !isConcealed) emit(RoomEvent.Restored(added))
     }
 
     /** Keeps an event for the next [show]. */
@@ -96,7 +113,7 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
         // What removals have left may be too short to scroll, so the app would never end its pause.
         if (shown.textCount == 0 || shown.textCount < minOf(minimum, countAtPause)) setPaused(false)
 
-        messages.value = shown.messages
+        messages.value = if (isConcealed) emptyList() else shown.messages
         state.value = roomState
 
         collectors.forEach(::deliver)
@@ -123,6 +140,8 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     }
 
     private fun replay(queue: Channel<Queued>) {
+        if (isConcealed) return
+
         val delivered = live.messages.filter { it.seq <= position }.takeLast(MAX_BACKLOG / 2)
         delivered.forEach { queue.trySend(Queued(RoomEvent.Received(it, isLive = false), loop.now)) }
     }
