@@ -15,6 +15,31 @@ List<String> _listen(Player p, Room room) {
   return seen;
 }
 
+/// Joins the room r as ada, who may not read history, and gets 41 and 42.
+void _joinWithoutHistory(Player p, {String role = 'member'}) => p.script('''
+{"app":"join","room":"r","recent":2}
+{"play":"connect"}
+{"client":{"join":{}}}
+{"reply":{"joined":{"epoch":"e","head":42,"rights":{"role":"$role","can":["publish"]},"messages":[{"seq":41},{"seq":42}]}}}''');
+
+void _failReconnect(Player p) => p.script('''
+{"app":"reconnect"}
+{"closes":true}
+{"dial":true,"refused":true}
+{"sees":"reset","room":"r"}
+{"shows":[],"room":"r"}''');
+
+/// Resumes r as a member. [reply] has more fields of `joined`.
+void _resume(Player p, String reply, {String can = 'publish'}) => p.script('''
+{"play":"again"}
+{"client":{"join":{"room":"r"}}}
+{"reply":{"joined":{"epoch":"e","rights":{"role":"member","can":["$can"]},$reply}}}''');
+
+List<int> _shown(Player p) => [for (final m in p.app.screens['r']!) m.seq];
+
+List<String> _seqs(List<String> seen) =>
+    seen.where((event) => !event.endsWith('Event')).toList();
+
 /// Several pages open one room.
 final Tests holderTests = {
   'a room is left with its last handle': scenario((p) {
@@ -76,9 +101,56 @@ final Tests holderTests = {
 {"server":$frame}''');
 
       final seen = _listen(p, p.app.client.room('lobby', recent: 50));
-      expect(
-          seen.where((event) => !event.endsWith('Event')).toList(), '[41, 42]');
+      expect(_seqs(seen), '[41, 42]');
     }),
+  'a user without history gets the messages back after a failed reconnect':
+      scenario((p) {
+    _joinWithoutHistory(p);
+    final short = _listen(p, p.app.client.room('r', recent: 1));
+    _failReconnect(p);
+    final opened = _listen(p, p.app.client.room('r', recent: 50));
+    expect(_seqs(opened), '[]');
+
+    short.clear();
+    _resume(p, '"head":43,"recovered":true,"messages":[{"seq":43}]');
+
+    expect(_shown(p), '[41, 42, 43]');
+    expect(_seqs(short), '[42, 43]');
+    expect(_seqs(opened), '[41, 42, 43]');
+  }),
+  'a returning user does not keep what was retracted or is for moderators':
+      scenario((p) {
+    _joinWithoutHistory(p, role: 'moderator');
+    p.script(
+        '{"server":{"batch":{"room":"r","messages":[{"seq":43,"shadow":true}]}}}');
+    _failReconnect(p);
+    _resume(
+        p, '"head":44,"recovered":true,"messages":[{"seq":44,"retracts":41}]');
+    expect(_shown(p), '[42]');
+  }),
+  'a returning user gets no messages from before a gap': scenario((p) {
+    _joinWithoutHistory(p);
+    _failReconnect(p);
+    _resume(p, '"head":50,"gap":{"first":43,"last":50,"reason":"trimmed"}');
+    expect(_shown(p), '[]');
+  }),
+  'a returning user who reads history gets no message twice': scenario((p) {
+    _joinWithoutHistory(p);
+    _failReconnect(p);
+    _resume(p, '"head":42,"recovered":true', can: 'history');
+    expect(_shown(p), '[]');
+  }),
+  'the next user gets none of the messages that a failed reconnect has kept':
+      scenario((p) {
+    _joinWithoutHistory(p);
+    _failReconnect(p);
+    p.script('''
+{"play":"again","connected":{"user":"eve"}}
+{"client":{"join":{"since":null}}}
+{"reply":{"joined":{"epoch":"e","head":42,"rights":{"role":"member"}}}}''');
+    expect(_shown(p), '[]');
+    expect(_seqs(_listen(p, p.app.client.room('r', recent: 50))), '[]');
+  }),
   "no handle gets the previous user's messages": scenario((p) {
     p.script('''
 {"play":"lobby"}

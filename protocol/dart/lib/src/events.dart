@@ -5,7 +5,8 @@ import 'room_state.dart';
 /// Something that happened in a room.
 sealed class RoomEvent {}
 
-/// A message to show. Each comes once, in order.
+/// A message to show. Each comes once, in order, unless a [ResetEvent] has
+/// removed it.
 final class MessageEvent extends RoomEvent {
   MessageEvent(this.message, {required this.live});
 

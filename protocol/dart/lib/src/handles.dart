@@ -3,6 +3,7 @@ import 'dart:collection';
 import 'event_queue.dart';
 import 'events.dart';
 import 'limits.dart';
+import 'message.dart';
 import 'room_state.dart';
 
 /// The most events that are kept for later handles. In a sample, a gap may lie
@@ -10,15 +11,22 @@ import 'room_state.dart';
 const _maxLog = 2 * maxRecent;
 
 /// Passes a room's events to each of its handles. The edge sends the recent
-/// messages only once, so they are kept for handles that come later.
+/// messages only once, so they are kept for handles that come later, and for a
+/// user who returns after a sign-out.
 class Handles {
   Handles(this._isHidden);
 
   /// Whether an event is a message of an ignored user. The answer may change
   /// while the event waits.
   final bool Function(RoomEvent) _isHidden;
-  final _queues = <EventQueue>{};
-  final _log = Queue<RoomEvent>();
+
+  /// Each handle, with the number of the first logged event that it may get.
+  final _queues = <EventQueue, int>{};
+  final _log = Queue<({int number, RoomEvent event})>();
+  var _nextNumber = 0;
+
+  /// Whether somebody else may have the device, who must not see the log.
+  var _isConcealed = false;
 
   bool get isEmpty => _queues.isEmpty;
 
@@ -28,14 +36,28 @@ class Handles {
     final queue = EventQueue(_isHidden);
     current.forEach(queue.add);
 
-    final log = _log.where((event) => !_isHidden(event));
-    var surplus = log.whereType<MessageEvent>().length - recent;
-    log
-        .skipWhile((event) => event is! MessageEvent || surplus-- > 0)
-        .forEach(queue.add);
+    final log = _log.where((entry) => !_isHidden(entry.event));
+    var surplus =
+        log.where((entry) => entry.event is MessageEvent).length - recent;
+    final wanted =
+        log.skipWhile((entry) => entry.event is! MessageEvent || surplus-- > 0);
 
-    _queues.add(queue);
+    _queues[queue] = wanted.firstOrNull?.number ?? _nextNumber;
+    if (!_isConcealed) _replay(queue);
     return queue;
+  }
+
+  /// Tells the handles to discard their messages, but keeps them for [reveal].
+  void conceal() {
+    _isConcealed = true;
+    _send(ResetEvent(userChanged: true));
+  }
+
+  /// Gives the handles what is left of the messages that they had to discard.
+  void reveal() {
+    if (!_isConcealed) return;
+    _isConcealed = false;
+    _queues.keys.forEach(_replay);
   }
 
   void remove(EventQueue queue) {
@@ -43,33 +65,52 @@ class Handles {
     queue.close();
   }
 
-  void close() => _queues.toList().forEach(remove);
+  void close() => _queues.keys.toList().forEach(remove);
 
   void emit(RoomEvent event) {
     if (_isHidden(event)) return; // so it takes no space in the log or a queue
     _remember(event);
-    for (final queue in _queues) {
+    _send(event);
+  }
+
+  void _send(RoomEvent event) {
+    for (final queue in _queues.keys) {
       queue.add(event);
+    }
+  }
+
+  void _replay(EventQueue queue) {
+    for (final (:number, :event) in _log) {
+      if (number >= _queues[queue]! && !_isHidden(event)) queue.add(event);
     }
   }
 
   void _remember(RoomEvent event) {
     switch (event) {
       case MessageEvent(:final message):
-        _log.add(MessageEvent(message, live: false));
+        _append(MessageEvent(message, live: false));
       case RetractionEvent(:final removes):
-        _log
-          ..removeWhere((old) => old is MessageEvent && removes(old.message))
-          ..add(event);
+        _forget(removes);
+        _append(event);
       case GapEvent(reason: GapReason.sampled):
-        _log.add(event);
+        _append(event);
       case GapEvent() || ResetEvent():
         _log.clear(); // any earlier message may have been retracted
       case LostEvent() || StateEvent(state: RoomState(role: 'member')):
         // Only moderators may see these.
-        _log.removeWhere((old) => old is MessageEvent && old.message.shadow);
+        _forget((message) => message.shadow);
       default:
     }
+  }
+
+  void _append(RoomEvent event) {
+    _log.add((number: _nextNumber++, event: event));
     if (_log.length > _maxLog) _log.removeFirst();
   }
+
+  void _forget(bool Function(Message) matches) =>
+      _log.removeWhere((entry) => switch (entry.event) {
+            MessageEvent(:final message) => matches(message),
+            _ => false,
+          });
 }

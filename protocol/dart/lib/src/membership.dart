@@ -94,14 +94,14 @@ class Membership {
     join();
   }
 
-  /// Removes what the user has seen, because somebody else may have the device
-  /// now. The position stays, in case the user returns.
+  /// Conceals what the user has seen, because somebody else may have the device
+  /// now. It is kept in case the user returns.
   void signedOut() {
     if (viewer.user == null || _isSignedOut) return;
     _isSignedOut = true;
 
     reader.forgetRules();
-    _emit(ResetEvent(userChanged: true));
+    handles.conceal();
   }
 
   /// Joins on [attempt] or the current session, unless that is done or under way.
@@ -213,14 +213,22 @@ class Membership {
       return join();
     }
 
-    // The app could not read history while the user was signed out.
-    if (_isSignedOut && resumed) _emit(ResetEvent());
+    // The app reads history again after a reset, so it would get the kept
+    // messages twice. Those are for a user who cannot read history.
+    final readsHistory =
+        rights?.list<String>('can').contains('history') ?? true;
+    if (_isSignedOut && resumed && readsHistory) _emit(ResetEvent());
     _isSignedOut = false;
 
     viewer
       ..user = session.user
       ..sawRights(rights);
+
+    // A gap or a lost role removes kept messages, and new ones must follow them.
     reader.joined(reply);
+    handles.reveal();
+    reader.batch(reply);
+
     _joined = session;
     _failures = _futures = 0;
     refusal = null;

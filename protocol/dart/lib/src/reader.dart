@@ -22,6 +22,7 @@ class Reader {
   var _reactionsEpoch = '';
   var _headAtJoin = 0;
 
+  /// Takes all of the reply except its messages, which are for [batch].
   void joined(Json reply) {
     final messages = reply.list<Json>('messages');
     final missed = reply.object('gap');
@@ -39,7 +40,6 @@ class Reader {
       'rights': reply['rights']
     });
     presence(reply);
-    batch(reply);
   }
 
   void batch(Json batch) {
