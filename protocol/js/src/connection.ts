@@ -7,7 +7,7 @@ import { type Due, now, Ticker } from "./clock.js";
 import { debugLog, describeState, type Log } from "./debug.js";
 import { Dialer } from "./dialer.js";
 import { type BarrageError, edgeAsksToMove, needsNewToken, refusal, rulesOutToken, temporary, warn } from "./errors.js";
-import { optionalWebSocket } from "./globals.js";
+import { defaultWebSocket } from "./socket.js";
 import { Heartbeat } from "./heartbeat.js";
 import type { Link, OpenRoom } from "./link.js";
 import { Outbox } from "./publish.js";
@@ -248,7 +248,7 @@ export class Connection implements Link {
     const token = await this.tokens.get();
     if (!session.endedAt) this.setTokenUser(userOf(token));
 
-    session.open(this.options.WebSocket ?? optionalWebSocket(), endpoint, {
+    session.open(this.options.WebSocket ?? defaultWebSocket(), endpoint, {
       token,
       client: `barrage-js/1.0 ${this.options.app ?? ""}`.trim(),
       resume: this.resume,

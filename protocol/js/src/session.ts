@@ -1,5 +1,6 @@
 // One connection to an edge: sends frames and matches replies to commands.
 import { type Due, now } from "./clock.js";
+import { closeSocket } from "./socket.js";
 import { describeFrame, type Log } from "./debug.js";
 import { BarrageError, firstCloseCode, refusal, temporary } from "./errors.js";
 import type * as wire from "./frames.js";
@@ -149,7 +150,7 @@ export class Session {
 
     this.endedAt = now();
     if (this.socket) this.owner.log?.(`closed the connection to ${this.endpoint}${error ? `: ${error.message}` : ""}`);
-    this.socket?.close();
+    if (this.socket) closeSocket(this.socket);
 
     this.owner.ended(this, error, hint);
     for (const answer of this.answers.values()) answer?.();

@@ -5,6 +5,8 @@ export const defaultTimeout = 30_000;
 /** The base timeout for a connection attempt, and what each failure adds to it. */
 export const connectTimeout = 5000;
 export const connectTimeoutStep = 500;
+/** How long the server has to complete the closing handshake, where the runtime can drop a connection. */
+export const closeTimeout = 1000;
 /** How long discovery and the token function may take. */
 export const tokenTimeout = 15_000;
 /** How long discovery or a connection attempt runs before the next endpoint is tried in parallel. */

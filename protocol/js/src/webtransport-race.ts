@@ -1,6 +1,7 @@
 // One connection to an edge, over the transport that opens first. Nothing is sent before the race is decided, so only the winner
 // carries a token.
 import { now } from "./clock.js";
+import { closeSocket } from "./socket.js";
 import type { SocketLike } from "./types.js";
 import { closeCodes, readyStates, type WebTransportSocket } from "./webtransport-socket.js";
 
@@ -164,7 +165,7 @@ export class RacingSocket implements SocketLike {
     for (const socket of this.sockets) {
       if (socket === except) continue;
       this.sockets.delete(socket);
-      socket.close();
+      closeSocket(socket);
     }
   }
 }

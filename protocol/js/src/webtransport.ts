@@ -2,7 +2,8 @@
 // and the WebTransport URL follows from its choice. Advertised URLs cannot serve instead: an edge sends none to clients on TCP,
 // and its lists do not say which URLs belong to the same edge.
 import { now } from "./clock.js";
-import { globals, optionalWebSocket } from "./globals.js";
+import { globals } from "./globals.js";
+import { defaultWebSocket } from "./socket.js";
 import type { WebSocketLike } from "./types.js";
 import { RacingSocket } from "./webtransport-race.js";
 import { WebTransportSocket } from "./webtransport-socket.js";
@@ -37,7 +38,7 @@ const retryAfter = 300_000;
  * a TypeError if an option is invalid.
  */
 export function webTransport(options: TransportOptions = {}): WebSocketLike {
-  const { port, onConnect, WebSocket = optionalWebSocket() as WebSocketLike } = options;
+  const { port, onConnect, WebSocket = defaultWebSocket() as WebSocketLike } = options;
   if (port !== undefined && !(Number.isInteger(port) && port >= 1 && port <= 65_535))
     throw new TypeError(`The port option must be a number from 1 to 65535, not ${JSON.stringify(port)}`);
   if (options.url !== undefined && (typeof options.url !== "function" || port))
