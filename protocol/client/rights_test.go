@@ -146,6 +146,43 @@ func TestCallIsNotRepeatedAsAnotherUser(t *testing.T) {
 	})
 }
 
+func TestCommandOfUnknownAuthorIsNotSent(t *testing.T) {
+	both(t, func(t *testing.T, s *clienttest.Server) {
+		c := dial(t, s)
+		room, _ := join(t, c, "lobby", client.JoinOptions{})
+		s.Down(edgeA)
+		settle(0)
+
+		publish := func(text string) <-chan error {
+			result := make(chan error, 1)
+			go func() {
+				_, err := room.Publish(t.Context(), client.Message{Text: text})
+				result <- err
+			}()
+			settle(0)
+			return result
+		}
+
+		// Anybody may have had the device between the two calls of Reconnect.
+		before := publish("before")
+		c.Reconnect()
+		between := publish("between")
+		c.Reconnect()
+		after := publish("after")
+		s.Up(edgeA)
+
+		if err := <-between; !errors.Is(err, client.ErrUserChanged) {
+			t.Errorf("between the calls: got %v, want ErrUserChanged", err)
+		}
+		if err := <-before; err != nil {
+			t.Errorf("before the calls: %v", err)
+		}
+		if err := <-after; err != nil {
+			t.Errorf("after the calls: %v", err)
+		}
+	})
+}
+
 func TestReconnectReplacesAConnectionThatIsBeingOpened(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		var user atomic.Value

@@ -14,10 +14,17 @@ const renewRetry = 5 * time.Second
 
 // Reconnect drops the connection, as a broken network would, and opens a new one with a new
 // token. Call it when the token has other rights or another user. Publishes and calls that
-// are made after it are sent as the user of the new token.
+// are made after it are sent as the user of the new token. If Reconnect is called again before
+// that user has connected, they fail with ErrUserChanged, because their user is not known.
 func (c *Client) Reconnect() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	hasConnected := c.everReady && c.reconnects == c.reconnectsAtTakeOver
+	if !hasConnected {
+		c.failCommandsLocked(func(reconnects uint64) bool { return reconnects == c.reconnects })
+	}
+
 	c.reconnects++
 	c.unusedToken = ""
 	if c.current == nil && !c.dialAt.IsZero() { // skip the backoff, because the new token may be accepted
@@ -36,31 +43,26 @@ func (c *Client) Reconnect() {
 // setUserLocked is called before anything is sent on a new current connection. If its user is
 // another one, everything that was meant to be done by the previous user fails.
 func (c *Client) setUserLocked(conn *connection) {
-	userChanged := c.everReady && conn.info.User != c.user
-
-	// Each call and publish records the value of c.reconnects at its start. Those with a value up to lastOfPreviousUser
-	// belong to the previous user. That is all of them, unless Reconnect was called since the last connection:
-	// then those that began after that call are meant for the new token.
-	lastOfPreviousUser := c.reconnects
-	if c.reconnects > c.reconnectsAtTakeOver {
-		lastOfPreviousUser--
+	if c.everReady && conn.info.User != c.user {
+		// What began after a later Reconnect is meant for the new token.
+		c.failCommandsLocked(func(reconnects uint64) bool { return reconnects <= c.reconnectsAtTakeOver })
 	}
 
 	c.user = conn.info.User
 	c.reconnectsAtTakeOver = c.reconnects
-	if !userChanged {
-		return
-	}
+}
 
+// failCommandsLocked fails calls and publishes with ErrUserChanged. matches gets the value that c.reconnects had at their start.
+func (c *Client) failCommandsLocked(matches func(reconnects uint64) bool) {
 	for cl := range c.calls {
-		if cl.reconnects <= lastOfPreviousUser && !cl.anyUser() {
+		if matches(cl.reconnects) && !cl.anyUser() {
 			cl.finish(nil, ErrUserChanged)
 			delete(c.calls, cl)
 		}
 	}
 	for _, rq := range c.roomQueues {
 		for _, p := range rq.queue[rq.head:] {
-			if p.reconnects <= lastOfPreviousUser {
+			if matches(p.reconnects) {
 				c.finishLocked(p, Ack{}, p.giveUp(ErrUserChanged))
 			}
 		}
