@@ -101,6 +101,15 @@ ${_batch([_from('eve', 46)])}''');
 
     expect(result(), 'sent');
   }),
+  'a report between two calls of reconnect is not sent':
+      _inLobby((p, client, room) {
+    client.reconnect();
+    final result = p.start(() => room.report(42));
+    client.reconnect();
+    p.script('{"closes":true}\n{"play":"resumed"}\n{"wait":3000}');
+
+    expect((result() as BarrageException).code, ErrorCode.userChanged);
+  }),
   "a report is not sent in another user's name": _inLobby((p, client, room) {
     final result = p.start(() => room.report(42));
     p.script('''

@@ -32,13 +32,13 @@ String randomKey() =>
     base64UrlEncode(List.generate(18, (_) => _random.nextInt(256)));
 
 class _Publish {
-  _Publish(this.body, this.deadline, this.user);
+  _Publish(this.body, this.deadline, this.author);
 
   final Json body;
   final int deadline;
   final result = Completer<Published>();
   final alarm = Alarm();
-  String? user;
+  final Author author;
   String? lastError;
   var inFlight = false;
   var maybeStored = false;
@@ -58,6 +58,13 @@ class _Lane {
   bool get ready => !draining && !pause.isSet && inFlight < window;
 }
 
+/// Whoever was signed in when the app made a call.
+class Author {
+  /// Null until a connection has named the user. It stays so if `reconnect`
+  /// comes first.
+  String? user;
+}
+
 /// Retries publishes under their keys, in order (protocol section 5).
 class Outbox {
   Outbox(this._connection, this._timeout);
@@ -73,11 +80,13 @@ class Outbox {
   Session? _session;
   var _inFlight = 0;
   var _limit = 0;
-  String? _user;
+
+  /// The author of the calls that are made now.
+  var author = Author();
 
   /// Queues a publish, or fails it with [refusal].
   Future<Published> add(Json body, BarrageException? refusal) {
-    final publish = _Publish(body, now() + _timeout, _user);
+    final publish = _Publish(body, now() + _timeout, author);
     publish.maybeStored = _keysInDoubt.contains(body.string('key'));
     final size = utf8.encode(jsonEncode(body)).length + _envelope;
     if (size > maxClientFrame) {
@@ -100,8 +109,9 @@ class Outbox {
   /// Messages that are added from now on belong to whoever connects next.
   /// Earlier ones fail if their user never connected, and so is not known.
   void forgetUser() {
-    _user = null;
-    for (final publish in _pending.where((p) => p.user == null).toList()) {
+    author = Author();
+    final unknown = _pending.where((p) => p.author.user == null);
+    for (final publish in unknown.toList()) {
       _fail(
           publish,
           BarrageException(ErrorCode.userChanged,
@@ -111,15 +121,17 @@ class Outbox {
 
   /// Continues on a new session. No message is sent in another user's name.
   void connected(Session session, String user) {
-    _user = user;
+    if (author.user != null && author.user != user) author = Author();
+    author.user = user;
+
     _limit = (session.hello.object('limits') ?? {})
         .integer('outstanding', maxOutstanding);
     for (final publish in _pending.toList()) {
-      if ((publish.user ??= user) == user) continue;
+      if (publish.author.user == user) continue;
       _fail(
           publish,
           BarrageException(ErrorCode.userChanged,
-              '${publish.user} wrote the message, but the user is now $user'));
+              '${publish.author.user} wrote the message, but the user is now $user'));
     }
     _flush();
   }

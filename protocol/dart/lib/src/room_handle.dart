@@ -183,10 +183,10 @@ final class OpenRoom implements RoomHandle {
       if (reason.isNotEmpty) 'reason': reason,
     };
 
-    var reporter = _membership.viewer.user;
+    final author = _outbox.author;
     return _retry((timeout) {
-      reporter ??= _membership.viewer.user;
-      if (reporter != _membership.viewer.user) {
+      final session = _membership.session;
+      if (session != null && session.user != author.user) {
         throw BarrageException(
             ErrorCode.userChanged, 'the user has changed before the report');
       }
