@@ -240,6 +240,75 @@ test("a message that renderMessage hides is neither quoted nor pinned", async (t
   assert.equal(textOf(chat, "pinned"), "");
 });
 
+for (const [how, mask] of Object.entries({
+  "returns a text": () => "a secret",
+  "changes the content": (content) => {
+    content.querySelector("[part~=name]").remove();
+    content.querySelector("[part~=text]").replaceChildren("a secret");
+  },
+  "hides the content": (content) => {
+    const wrapper = document.createElement("div");
+    content.hidden = true;
+    wrapper.append("a secret", content);
+    return wrapper;
+  },
+  "folds the content": (content) => {
+    const details = document.createElement("details");
+    details.append(Object.assign(document.createElement("summary"), { textContent: "a secret" }), content);
+    return details;
+  },
+})) {
+  test(`if renderMessage ${how}, quotes, chips and the screen reader have its version`, async (t) => {
+    const room = serve(t).room("lobby");
+    const chat = await mount({ renderMessage: ({ sender }, content) => (sender === "eve" ? mask(content) : undefined) });
+    const announcer = chat.shadowRoot.querySelector("[aria-live=polite]");
+
+    const seq = room.publishAsBackEnd({ kind: "highlight", text: "he dies" }, "eve");
+    room.publish({ text: "no way", replyTo: seq }, "bob");
+    await until(() => textOf(chat, "reply") && textOf(chat, "ticker") && announcer.textContent);
+
+    const withoutIsolates = (text) => text.replace(/[\u2066-\u2069]/g, "").trim();
+    assert.deepEqual([textOf(chat, "reply"), textOf(chat, "ticker"), announcer.textContent].map(withoutIsolates), [
+      "Replying to a secret",
+      "a secret",
+      "Highlighted, a secret. bob: no way",
+    ]);
+  });
+}
+
+test("a text that renderMessage masks stays masked after Show all", async (t) => {
+  serve(t)
+    .room("lobby")
+    .publish(`he dies ${"and so on ".repeat(50)}the end`, "eve");
+  const renderMessage = (_, content) => {
+    const text = content.querySelector("[part~=text]");
+    text.textContent = text.textContent.replace("he dies", "***");
+  };
+  const chat = await mount({ renderMessage });
+  await until(() => textOf(chat, "text"));
+
+  chat.shadowRoot.querySelector(".long > button").click();
+
+  assert.match(textOf(chat, "text"), /^\*\*\* and so on.*the end$/);
+});
+
+for (const [role, want] of [
+  ["member", /a secret/],
+  ["moderator", /he dies/],
+]) {
+  test(`the actions of a masked message show a ${role} ${want.source}`, async (t) => {
+    const room = serve(t).room("lobby");
+    room.role("ada", role);
+    room.publish("he dies", "eve");
+    const chat = await mount({ renderMessage: () => "a secret" });
+    await until(() => chat.shadowRoot.querySelector(".message .more"));
+
+    chat.shadowRoot.querySelector(".message .more").click();
+
+    assert.match(textOf(chat, "panel"), want);
+  });
+}
+
 test("attributes work as React 18 and templates write them", async (t) => {
   const server = serve(t);
   document.body.innerHTML = `<barrage-chat endpoint="${endpoint}" room="lobby" token="ada" overlay="false"></barrage-chat>`;

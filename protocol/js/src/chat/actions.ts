@@ -1,6 +1,6 @@
 // What a viewer can do with one message.
 import type { Entry } from "../index.js";
-import { eraseWhenDeleted, messageCard } from "./cards.js";
+import { eraseWhenDeleted, lineCard } from "./cards.js";
 import type { Composer } from "./composer.js";
 import { type Context, hasFeature } from "./context.js";
 import { button, create } from "./dom.js";
@@ -57,7 +57,7 @@ export function openActions(desk: Desk, composer: Composer, entry: Entry): void 
   );
 
   // A purged message has no name. If the message is deleted now, the sheet stays, or a click would hit the line behind it.
-  const card = messageCard(desk, { ...entry, name: entry.name || nameOf(room, entry.sender) });
+  const card = lineCard(desk, { ...entry, name: entry.name || nameOf(room, entry.sender) });
   const erased = () => forMessage.classList.add("void");
   const mayPunish = can.moderate && !own;
 
@@ -77,7 +77,7 @@ function openReport(desk: Desk, entry: Entry): void {
     notice.inform(strings.reported);
   };
 
-  const card = messageCard(desk, entry);
+  const card = lineCard(desk, entry);
   panel.open({
     title: strings.report,
     content: [card, reason, panel.confirmation(strings.sendReport, report)],

@@ -2,6 +2,7 @@
 import type { Arrival } from "./arrivals.js";
 import type { Context } from "./context.js";
 import { create, windowOf } from "./dom.js";
+import { plainOf } from "./line.js";
 import { onRemoval } from "./removals.js";
 import { countNew } from "./strings.js";
 
@@ -64,9 +65,13 @@ export class Announcer {
     this.arrived = 0;
     if (arrived > maxRead) this.skipped += arrived - this.spoken.length;
 
-    const sentences = this.spoken.map(({ entry: { name, text }, importance }) => {
+    const sentences = this.spoken.flatMap(({ entry, importance }) => {
+      const plain = plainOf(this.context, entry);
+      if (!plain) return [];
+
       const label = importance === "paid" ? `${strings.paid}, ` : "";
-      return [...`${label}${name}: ${text}`].slice(0, maxLength).join("");
+      const author = plain.name && `${plain.name}: `;
+      return [...`${label}${author}${plain.text}`].slice(0, maxLength).join("");
     });
     if (this.skipped > 0 && Date.now() >= this.nextSummary) {
       sentences.push(countNew(strings, this.skipped));

@@ -1,7 +1,8 @@
 // The cards that sheets show for a message and for a person.
-import type { MessageCopy, Off } from "../index.js";
+import type { Entry, MessageCopy, Off } from "../index.js";
 import { type Child, create } from "./dom.js";
 import { keepHeights } from "./hold.js";
+import { contentOf } from "./line.js";
 import { drawMessage } from "./message.js";
 import type { Desk } from "./panel.js";
 import { onRemoval } from "./removals.js";
@@ -13,6 +14,12 @@ export function messageCard(desk: Desk, message: MessageCopy, content: Child = d
   const details = [time && formatTime(desk.locale, time, Date.now()), desk.room.state.can.moderate && isolate(sender)];
   const note = create("div", { class: "note" }, details.filter(Boolean).join(" · "));
   return create("div", { class: "card" }, create("div", { class: "content" }, content), note);
+}
+
+/** The card of a line in the list. Moderators must judge what was written, but others get what the site has made of it. */
+export function lineCard(desk: Desk, entry: Entry): HTMLElement {
+  if (desk.room.state.can.moderate) return messageCard(desk, entry);
+  return messageCard(desk, entry, contentOf(desk, entry) ?? false);
 }
 
 /** Removes the text from a `messageCard` if its message is deleted. The card keeps its size, so that no button moves. */

@@ -5,14 +5,19 @@ import { defaultColor, readable } from "./colors.js";
 import type { Context } from "./context.js";
 import { splitEmotes } from "./emotes.js";
 import type { FlyingSettings } from "./flying-settings.js";
-import { isShown } from "./line.js";
+import { isShown, plainOf } from "./line.js";
 
 /** The layer shows 60 letters, or 20 emotes. Their codes fit into this many characters. */
 const maxText = 500;
 
+/** More messages than this are never over the video at once. */
+const maxPainted = 200;
+
 /** Leaving the room removes its listeners. */
 export class Danmaku {
   private layer?: FlyingLayer;
+  /** The latest messages that the layer has painted, and with which text. */
+  private painted: { message: Message; text: string }[] = [];
   private readonly images = new Map<string, HTMLImageElement>();
 
   constructor(private readonly context: Context) {
@@ -25,13 +30,27 @@ export class Danmaku {
       for (const seq of seqs) this.layer?.remove(seq);
     });
     room.on("purge", ({ user }) => user === "*" && this.layer?.clear());
-    room.on("reset", () => this.layer?.clear());
+    room.on("reset", () => {
+      this.layer?.clear();
+      this.painted = [];
+    });
   }
 
   /** Removes what flies. New messages then fly over this video, if there is one. */
   flyOver(video: HTMLVideoElement | undefined, { opacity, area, scale }: FlyingSettings): void {
     this.layer?.close();
     this.layer = video && createVideoLayer(video, { opacity, area: area || undefined, scale });
+  }
+
+  /** Removes the flying messages that the site now hides, or draws with another text. */
+  redraw(): void {
+    for (const { message, text } of this.painted) {
+      if (this.textOf(message) !== text) this.layer?.remove(message.seq);
+    }
+  }
+
+  private textOf(message: Message): string {
+    return plainOf(this.context, message)?.text ?? "";
   }
 
   private readonly fly = (message: Message): void => {
@@ -46,10 +65,10 @@ export class Danmaku {
     layer.add({
       seq,
       time,
-      text,
+      text: "",
       own,
       get parts() {
-        return partsOf(text);
+        return partsOf(message);
       },
       get color() {
         return readable(profile?.color ?? defaultColor(sender), "video");
@@ -57,14 +76,18 @@ export class Danmaku {
     });
   };
 
-  private readonly partsOf = (text: string): (string | HTMLImageElement)[] =>
-    splitEmotes(text.slice(0, maxText), this.context.site.emotes).map((part) => {
+  private readonly partsOf = (message: Message): (string | HTMLImageElement)[] => {
+    const text = this.textOf(message);
+    this.painted = [...this.painted, { message, text }].slice(-maxPainted);
+
+    return splitEmotes(text.slice(0, maxText), this.context.site.emotes).map((part) => {
       if (typeof part === "string") return part;
 
       const image = this.images.get(part.url) ?? Object.assign(new Image(), { src: part.url, alt: part.code });
       this.images.set(part.url, image);
       return image;
     });
+  };
 }
 
 /** Reports each new message of the viewer once. If a sample leaves one out, it has no event, and appears only in the list. */

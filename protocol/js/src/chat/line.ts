@@ -5,6 +5,7 @@ import { type Context, warn } from "./context.js";
 import { button, type Child, create, windowOf } from "./dom.js";
 import { mentionsViewer } from "./mentions.js";
 import { drawMessage, isPaid } from "./message.js";
+import { type Plain, readContent } from "./plain.js";
 import type { Quote } from "./quotes.js";
 import { maySendAgain, refusalSentence } from "./sentences.js";
 import { fill, isolate } from "./strings.js";
@@ -105,7 +106,7 @@ export function entryOf(message: Message): Entry {
 }
 
 /** What the list shows of a message that has just arrived, if anything. */
-export function drawArrival(context: Context, message: Message): Child {
+export function drawArrival(context: Context, message: Message): Node | false | undefined {
   return context.room.hides(message.sender) ? undefined : contentOf(context, entryOf(message));
 }
 
@@ -115,32 +116,49 @@ export function isShown(context: Context, message: Message): boolean {
   return !context.room.hides(message.sender) && (!!message.gone || hasText(message));
 }
 
+/** The name and the text as the list shows them, or undefined if it hides the message. */
+export function plainOf(context: Context, message: Message): Plain | undefined {
+  if (!context.site.renderMessage) return isShown(context, message) ? message : undefined;
+
+  const content = drawArrival(context, message);
+  return content ? readContent(content) : undefined;
+}
+
 /** A message without text is the site's own data, such as a vote. A paid one is shown all the same. */
 function hasText(message: Message): boolean {
   return !!message.text.trim() || isPaid(message);
 }
 
 /** Returns undefined if the message is hidden on purpose, and false if it only has nothing to show. */
-export function contentOf(context: Context, entry: Entry): Child {
-  const content = drawMessage(context, entry);
-  if (entry.gone) return content;
+export function contentOf(context: Context, entry: Entry): Node | false | undefined {
+  if (entry.gone) return drawMessage(context, entry);
 
-  try {
-    const custom = context.site.renderMessage?.(entry, content);
-    if (custom === null) return undefined;
-    if (custom !== undefined) return typeof custom === "string" ? create("bdi", { class: "content" }, custom) : custom;
-  } catch (error) {
-    warn("renderMessage threw", error);
-  }
+  const customize = (content: HTMLElement) => {
+    try {
+      return context.site.renderMessage?.(entry, content);
+    } catch (error) {
+      warn("renderMessage threw", error);
+      return undefined;
+    }
+  };
+  const content = drawMessage(context, entry, customize);
+  const custom = customize(content);
 
-  return hasText(entry) && content;
+  if (custom === null) return undefined;
+  if (custom === undefined) return hasText(entry) && content;
+  return typeof custom === "string" ? create("bdi", { class: "content" }, custom) : custom;
 }
 
 export function quoteSentence(context: Context, quote: Quote): string {
   const { strings } = context;
   if (quote === "deleted") return strings.deletedMessage;
-  if (quote === "unknown" || !isShown(context, quote)) return strings.earlierMessage;
-  return `${fill(strings.replyingTo, { name: isolate(shorten(quote.name)) })}: ${isolate(shorten(quote.text))}`;
+
+  const plain = quote !== "unknown" && plainOf(context, quote);
+  if (!plain) return strings.earlierMessage;
+
+  const text = isolate(shorten(plain.text));
+  if (!plain.name) return fill(strings.replyingTo, { name: text });
+  return `${fill(strings.replyingTo, { name: isolate(shorten(plain.name)) })}: ${text}`;
 }
 
 function drawQuote(context: Context, quote: Quote, fetchQuote: () => void): HTMLElement {

@@ -13,8 +13,11 @@ import { withoutBidiControls } from "./strings.js";
 /** The message that the viewer has opened last. It stays open when its line is drawn again. */
 const opened = new WeakMap<Room, string>();
 
-/** A message that exceeds the budget is cut, and has a button that shows all of it. */
-export function drawMessage(context: Context, message: MessageCopy): HTMLElement {
+/**
+ * A message that exceeds the budget is cut, and has a button that shows all of it. That button draws the message again, and lets
+ * `customize` change it, so that it reveals nothing that the site has masked.
+ */
+export function drawMessage(context: Context, message: MessageCopy, customize?: (content: HTMLElement) => void): HTMLElement {
   const { room, strings, hold } = context;
   const { avatar } = message.profile ?? {};
   const budget = budgetFor(message, isPaid(message));
@@ -35,16 +38,17 @@ export function drawMessage(context: Context, message: MessageCopy): HTMLElement
   // The button stands outside the excerpt, whose last rows may be hidden. It stays, so that it keeps the focus.
   const excerpt = create("div", { class: "excerpt" }, ...children);
   const key = `${message.sender} ${message.time}`;
-  const toggle = () => {
+  const toggle = (newText: Element) => {
     const showsAll = !excerpt.classList.toggle("excerpt");
-    text.replaceChildren(
-      ...drawText(context, message, showsAll ? new Budget(Infinity) : budgetFor(message, isPaid(message))).childNodes,
-    );
+    text.replaceChildren(...newText.childNodes);
     toggleButton.textContent = showsAll ? strings.showLess : strings.showAll;
-    opened.set(room, showsAll ? key : "");
   };
   const toggleOnClick = () => {
-    toggle();
+    opened.set(room, excerpt.matches(".excerpt") ? key : "");
+    const fresh = drawMessage(context, message);
+    const freshText = fresh.querySelector("[part~=text]") as Element;
+    customize?.(fresh);
+    toggle(freshText);
 
     // The pointer holds the line's height, but the viewer has asked for this change.
     const line = excerpt.closest<HTMLElement>(".message, .card > .content");
@@ -52,7 +56,7 @@ export function drawMessage(context: Context, message: MessageCopy): HTMLElement
     hold.moved();
   };
   const toggleButton = button(strings.showAll, toggleOnClick, "link");
-  if (opened.get(room) === key) toggle();
+  if (opened.get(room) === key) toggle(drawText(context, message, new Budget(Infinity)));
   return create("div", { class: "content long" }, excerpt, toggleButton);
 }
 

@@ -14,7 +14,7 @@ export class Video {
   settings = loadSettings();
   /** Called when the video has appeared or gone, or the settings have changed. */
   onChange?: () => void;
-  private readonly danmaku: Danmaku;
+  readonly danmaku: Danmaku;
   private find?: FindVideo;
   private element?: HTMLVideoElement;
   /** The element's document when it was found. A player may move to a pop-out window. */

@@ -78,6 +78,7 @@ export function chatView(context: Context, draft: Draft): View {
       list.redraw();
       header.redraw();
       reactions.redraw();
+      video.danmaku.redraw();
     }
 
     // The viewer's rights decide which lines are shown, and their buttons.
@@ -153,7 +154,11 @@ export function overlayView(context: Context): View {
   onArrival(context, quotes, (arrival) => list.add(arrival));
 
   const update = (redraw = false) => {
-    if (redraw) list.redraw();
+    if (redraw) {
+      list.redraw();
+      video.danmaku.redraw();
+    }
+
     list.requestDraw(); // `fade` may have changed
     list.update();
     status.update(0);

@@ -68,6 +68,34 @@ export const video: Scenarios = {
     assert.equal(await viewer.page.$(cover), null);
   },
 
+  async "a message flies as renderMessage has drawn it"({ viewer, server, room }) {
+    await viewer.open(room, ada, { video: "video" });
+    await switchOn(viewer);
+    await stopClock(viewer);
+    const painted = await viewer.page.evaluateHandle(() => {
+      const texts: string[] = [];
+      CanvasRenderingContext2D.prototype.strokeText = (text) => void (text && texts.push(text));
+
+      chat.renderMessage = ({ text }, content) => {
+        if (text === "he dies") return "a spoiler";
+        if (text === "she wins") content.querySelector("[part~=text]")?.replaceChildren("***");
+        else content.prepend("12:00");
+      };
+      return texts;
+    });
+
+    for (const text of ["he dies", "she wins", "hello Kappa"]) await server.publish(room, { as: "bob", text });
+    await until("all of them fly", async () => (await flying(viewer)) === 3);
+    assert.deepEqual(await painted.jsonValue(), ["a spoiler", "***", "hello "]);
+    await until("the emote flies", () => hasEmote(viewer));
+
+    // The new hook hides one, shows another differently, and keeps the third.
+    await viewer.page.evaluate(() => {
+      chat.renderMessage = ({ text }) => (text === "he dies" ? null : text === "she wins" ? "a result" : undefined);
+    });
+    await until("only the unchanged message flies", async () => (await flying(viewer)) === 1 && (await hasEmote(viewer)));
+  },
+
   async "the danmaku switch is remembered"({ viewer, room }) {
     await viewer.open(room, ada, { video: "video" });
     await switchOn(viewer);
