@@ -16,7 +16,7 @@ export class Announcements {
   private readonly unwatch: Off;
 
   constructor(private readonly context: Context) {
-    this.banner = new Banner(this.element.firstChild as HTMLElement, context.hold);
+    this.banner = new Banner(this.element.firstChild as HTMLElement, context);
     this.unwatch = context.events.onChange(this.update);
     this.update();
   }

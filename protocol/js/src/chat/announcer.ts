@@ -1,6 +1,6 @@
 // Tells a screen reader about new messages, at a pace that leaves time to listen to the stream.
 import type { Arrival } from "./arrivals.js";
-import type { Context } from "./context.js";
+import { type Context, serverTime } from "./context.js";
 import { create, windowOf } from "./dom.js";
 import { plainOf } from "./line.js";
 import { onRemoval } from "./removals.js";
@@ -59,7 +59,7 @@ export class Announcer {
   }
 
   private announce(): void {
-    const { strings } = this.context;
+    const { strings, client } = this.context;
     const { arrived } = this;
     this.spoken = this.waiting.splice(0);
     this.arrived = 0;
@@ -73,10 +73,10 @@ export class Announcer {
       const author = plain.name && `${plain.name}: `;
       return [...`${label}${author}${plain.text}`].slice(0, maxLength).join("");
     });
-    if (this.skipped > 0 && Date.now() >= this.nextSummary) {
+    if (this.skipped > 0 && serverTime(client) >= this.nextSummary) {
       sentences.push(countNew(strings, this.skipped));
       this.skipped = 0;
-      this.nextSummary = Date.now() + summaryInterval;
+      this.nextSummary = serverTime(client) + summaryInterval;
     }
     this.element.textContent = sentences.join(". ");
 

@@ -1,6 +1,7 @@
 // A row above the list. It changes only while nobody aims at a target, and is hidden while it is empty.
+import { type Context, serverTime } from "./context.js";
 import { setChildren } from "./dom.js";
-import type { Hold } from "./hold.js";
+import { second } from "./strings.js";
 
 export class Banner {
   private wanted: readonly HTMLElement[] = [];
@@ -8,7 +9,7 @@ export class Banner {
 
   constructor(
     readonly element: HTMLElement,
-    private readonly hold: Hold,
+    private readonly context: Context,
   ) {
     element.hidden = true;
   }
@@ -16,7 +17,7 @@ export class Banner {
   /** Each child needs a `data-id` that says what it stands for, because a child that equals a shown one does not replace it. */
   show(children: readonly HTMLElement[]): void {
     this.wanted = children;
-    this.hold.run(this.draw);
+    this.context.hold.run(this.draw);
   }
 
   /** What was deleted must not wait for the pointer to leave. It becomes invisible now, and keeps its place. */
@@ -27,7 +28,12 @@ export class Banner {
   /** Calls `update` when the first of these items ends. Replaces the previous request. */
   updateAtEnd(items: readonly { endsAt: number }[], update: () => void): void {
     clearTimeout(this.timer);
-    if (items.length > 0) this.timer = setTimeout(update, Math.min(...items.map(({ endsAt }) => endsAt)) - Date.now());
+    if (items.length === 0) return;
+
+    const end = Math.min(...items.map(({ endsAt }) => endsAt));
+    const timeLeft = () => end - serverTime(this.context.client);
+    const check = () => (timeLeft() > 0 ? this.updateAtEnd(items, update) : update());
+    this.timer = setTimeout(check, Math.min(timeLeft(), second));
   }
 
   close(): void {
@@ -50,6 +56,6 @@ export class Banner {
     element.hidden = children.length === 0;
 
     // A finger may be on its way. Another height also moves the rows below.
-    this.hold.moved(element.offsetHeight === previousHeight ? element : undefined);
+    this.context.hold.moved(element.offsetHeight === previousHeight ? element : undefined);
   };
 }

@@ -1,5 +1,6 @@
 // The cards that sheets show for a message and for a person.
 import type { Entry, MessageCopy, Off } from "../index.js";
+import { serverTime } from "./context.js";
 import { type Child, create } from "./dom.js";
 import { keepHeights } from "./hold.js";
 import { contentOf } from "./line.js";
@@ -11,7 +12,10 @@ import { formatTime, isolate } from "./strings.js";
 /** Names are not unique, so moderators also see the id. */
 export function messageCard(desk: Desk, message: MessageCopy, content: Child = drawMessage(desk, message)): HTMLElement {
   const { time, sender } = message;
-  const details = [time && formatTime(desk.locale, time, Date.now()), desk.room.state.can.moderate && isolate(sender)];
+  const details = [
+    time && formatTime(desk.locale, time, serverTime(desk.client)),
+    desk.room.state.can.moderate && isolate(sender),
+  ];
   const note = create("div", { class: "note" }, details.filter(Boolean).join(" · "));
   return create("div", { class: "card" }, create("div", { class: "content" }, content), note);
 }

@@ -1,6 +1,7 @@
 // The input and its buttons. The viewer can always type; only sending depends on the room's state.
 import type { Address, BarrageError } from "../index.js";
 import { commandIn, runCommand, withoutEscape } from "./commands.js";
+import { serverTime } from "./context.js";
 import { create, iconButton, setText } from "./dom.js";
 import type { Draft, Unsent } from "./draft.js";
 import { quoteSentence } from "./line.js";
@@ -39,7 +40,7 @@ export class Composer {
   private readonly suggestions: Suggestions;
   /** The draft's text when it was last in step with the input. Setting the input's value would end a composition. */
   private shownText = "";
-  /** When the viewer may send again, on the clock of `performance.now()`. */
+  /** When the viewer may send again, by `serverTime`. */
   private readyAt = 0;
   /** The slow mode that `readyAt` was computed for. */
   private slowMode = 0;
@@ -107,7 +108,7 @@ export class Composer {
 
   /** Milliseconds until the viewer may send again. */
   get wait(): number {
-    return Math.max(0, this.readyAt - performance.now());
+    return Math.max(0, this.readyAt - serverTime(this.context.client));
   }
 
   update(): void {
@@ -277,13 +278,17 @@ export class Composer {
   }
 
   private countDown(wait: number): void {
-    this.readyAt = performance.now() + wait;
+    this.readyAt = serverTime(this.context.client) + wait;
     this.tick();
   }
 
   private tick(): void {
     clearTimeout(this.timer);
+
+    // A wait that has ended must not return if the clock steps back a little.
     if (this.wait > 0) this.timer = setTimeout(() => this.tick(), this.wait % second || second);
+    else this.readyAt = 0;
+
     this.update();
     this.options.counted();
   }

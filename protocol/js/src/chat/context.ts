@@ -33,7 +33,7 @@ export interface SiteEvent extends Message<unknown> {
   readonly value: unknown;
   /** False if it was published before the viewer joined, or while they were offline. */
   readonly live: boolean;
-  /** When it stops being shown, by `Date.now()`. */
+  /** When it stops being shown, in Unix milliseconds on the server's clock: `client.serverTime()`. */
   readonly endsAt: number;
 }
 
@@ -69,7 +69,12 @@ export function hasFeature({ client }: Context, feature: "reply_to" | "clear" | 
   return !!client.state.features?.includes(feature);
 }
 
-/** The site may pass the client of an older SDK, which cannot tell the server's time. */
+/**
+ * The clock for every deadline and date. The device's clock may be corrected, and `performance.now()` and timers may stand still
+ * while it sleeps, so those only time gestures and drawing. A timer that waits for a deadline must check this clock every second.
+ *
+ * The site may pass the client of an older SDK, which cannot tell the server's time.
+ */
 export function serverTime(client?: Client): number {
   return client?.serverTime?.() ?? Date.now();
 }

@@ -34,10 +34,10 @@ export class Header {
     private readonly desk: Desk,
     private readonly video: Video,
   ) {
-    const { strings, locale, hold } = desk;
+    const { strings, locale } = desk;
     this.ticker = new PaidTicker(desk, video);
     this.announcements = new Announcements(desk);
-    this.pinned = new Banner(create("div", { class: "pinned", part: "pinned" }), hold);
+    this.pinned = new Banner(create("div", { class: "pinned", part: "pinned" }), desk);
     this.banners = [this.announcements.element, this.pinned.element, this.ticker.element];
     this.numbers = new Intl.NumberFormat(locale);
     this.raidLabel = create("span", { class: "badge" }, strings.raidMode);

@@ -4,7 +4,7 @@
 // and the message is read from history. Unlike a copy, a reminder cannot bring back what a moderator has deleted.
 import type { Message, Off, Room } from "../index.js";
 import { Banner } from "./banner.js";
-import { warn } from "./context.js";
+import { serverTime, warn } from "./context.js";
 import { button, create } from "./dom.js";
 import { drawArrival, plainOf } from "./line.js";
 import { isPaid } from "./message.js";
@@ -41,9 +41,9 @@ export class PaidTicker {
     private readonly desk: Desk,
     private readonly video: Video,
   ) {
-    const { room, strings, hold, events } = desk;
+    const { room, strings, events } = desk;
     this.element = create("div", { class: "ticker", part: "ticker", role: "group", "aria-label": strings.paid });
-    this.banner = new Banner(this.element, hold);
+    this.banner = new Banner(this.element, desk);
 
     room.on("message", (message) => this.add(message));
     room.on("messages", () => this.addMissing());
@@ -68,7 +68,7 @@ export class PaidTicker {
   }
 
   readonly redraw = (): void => {
-    this.kept = this.kept.filter(({ endsAt }) => endsAt > Date.now());
+    this.kept = this.kept.filter(({ endsAt }) => endsAt > serverTime(this.desk.client));
 
     const chips: HTMLElement[] = [];
     for (const paid of this.kept) {

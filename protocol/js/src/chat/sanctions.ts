@@ -179,6 +179,6 @@ export function openSanctions(desk: Desk): void {
 function drawSanction(desk: Desk, name: string, { user, action, until, reason }: UserSanction): HTMLElement {
   const { strings, locale } = desk;
   const kind = action === "ban" ? strings.ban : strings.timeOut;
-  const term = until ? `${kind} ${fill(strings.until, { time: formatTime(locale, until, Date.now()) })}` : kind;
+  const term = until ? `${kind} ${fill(strings.until, { time: formatTime(locale, until, serverTime(desk.client)) })}` : kind;
   return personCard(desk, { user, name }, reason ? [term, isolate(reason)] : [term], () => lift(desk, action, user));
 }

@@ -1,6 +1,6 @@
 // Reads the rooms in the attribute `events`, where a site's back end publishes gifts, scores and announcements.
 import type { Client, Message, Off, Room } from "../index.js";
-import { type EventFeed, type SiteEvent, warn } from "./context.js";
+import { type EventFeed, type SiteEvent, serverTime, warn } from "./context.js";
 import { termsOf } from "./terms.js";
 
 /** The most that a join can get. */
@@ -17,7 +17,7 @@ export class SiteEvents implements EventFeed {
   constructor(private readonly report: (event: SiteEvent) => void) {}
 
   get current(): SiteEvent[] {
-    return [...this.newest.values()].filter(({ endsAt }) => endsAt > Date.now());
+    return [...this.newest.values()].filter((event) => this.lasts(event));
   }
 
   onChange(call: (event?: SiteEvent) => void): Off {
@@ -36,6 +36,10 @@ export class SiteEvents implements EventFeed {
 
     this.client = client;
     for (const name of names) if (client && !this.rooms.has(name)) this.join(client.room(name, { recent }));
+  }
+
+  private lasts({ endsAt }: { endsAt: number }): boolean {
+    return endsAt > serverTime(this.client);
   }
 
   private join(room: Room): void {
@@ -68,7 +72,7 @@ export class SiteEvents implements EventFeed {
 
       // An event that has ended matters only if it replaces one.
       const known = this.newest.get(topic);
-      const isNews = known ? entry.seq > known.seq : termsOf(entry, this.client).endsAt > Date.now();
+      const isNews = known ? entry.seq > known.seq : this.lasts(termsOf(entry, this.client));
       if (isNews) this.take(name, entry);
     }
   }
@@ -78,11 +82,11 @@ export class SiteEvents implements EventFeed {
     const event = { ...message, room, value, endsAt, live: !!message.live };
 
     const topic = topicOf(room, message);
-    for (const [other, earlier] of this.newest) if (other === topic || earlier.endsAt <= Date.now()) this.newest.delete(other);
+    for (const [other, earlier] of this.newest) if (other === topic || !this.lasts(earlier)) this.newest.delete(other);
     this.newest.set(topic, event);
 
     // Past events arrive in one batch. Only after it can we tell which of them are outdated.
-    const isCurrent = () => this.newest.get(topic) === event && endsAt > Date.now();
+    const isCurrent = () => this.newest.get(topic) === event && this.lasts(event);
     queueMicrotask(() => {
       if (event.live || isCurrent()) this.report(event);
       for (const call of this.listeners) call(event);

@@ -1,5 +1,5 @@
 // The line above the input that says what state the chat is in.
-import type { Context } from "./context.js";
+import { type Context, serverTime } from "./context.js";
 import { button, create, setText } from "./dom.js";
 import { statusOf } from "./sentences.js";
 import { fill, formatDuration } from "./strings.js";
@@ -56,7 +56,7 @@ export class StatusLine {
   /** `wait` is the time in milliseconds until the viewer may send again. */
   update(wait: number): void {
     const { strings, client, room, site } = this.context;
-    const { sentence, remedy, stopped } = statusOf(this.context, client.state, room.state, Date.now());
+    const { sentence, remedy, stopped } = statusOf(this.context, client.state, room.state, serverTime(client));
     const { can, phase } = room.state;
     const isCounting = wait > 0 && can.publish;
 

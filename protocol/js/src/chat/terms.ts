@@ -6,8 +6,6 @@ import { serverTime } from "./context.js";
 import { second } from "./strings.js";
 
 const defaultSeconds = 60;
-
-/** Timers cannot wait much longer. */
 const maxSeconds = 14 * 24 * 3600;
 
 export interface Terms {
@@ -19,7 +17,7 @@ export interface Terms {
   readonly seq: number;
   /** For how many seconds the message counts. */
   readonly seconds: number;
-  /** When it ends, by `Date.now()`. */
+  /** When it ends, by `serverTime`. */
   readonly endsAt: number;
 }
 
@@ -28,9 +26,12 @@ export function termsOf({ data, time, live }: Message<unknown>, client?: Client)
   const given = Object(value);
   const seconds = typeof given.seconds === "number" ? Math.min(given.seconds, maxSeconds) : defaultSeconds;
 
+  // Just after a sleep, `now` is still behind. With an older SDK it is the device's time, which may stay behind.
+  const now = serverTime(client);
+  const sentAt = client?.serverTime ? time : Math.min(time, now);
+
   // A live message may have waited for the video, and counts from its arrival.
-  const age = live ? 0 : Math.max(0, serverTime(client) - time);
-  const start = Date.now() - age;
+  const start = live ? Math.max(sentAt, now) : sentAt;
   return { value, label: `${given.label ?? ""}`, seq: Number(given.seq), seconds, endsAt: start + seconds * second };
 }
 
