@@ -483,6 +483,53 @@ test("Undo keeps what a colleague has given since", async (t) => {
   assert.deepEqual(reasons, ["threats"]);
 });
 
+/** Gives Eve a timeout of 10 minutes in place of Max's shorter one. Returns the room as the other moderator has it. */
+async function replaceTimeout(t, server, other = "max") {
+  const { lobby, chat } = await moderate(server);
+  const client = createClient({ endpoints: endpoint, token: other });
+  t.after(() => client.close());
+  lobby.role(other, "moderator");
+  const asOther = client.room("lobby");
+  await asOther.moderate({ action: "mute", user: "eve", reason: "shouting", for: 300_000 });
+
+  buttonOf(chat, "10 min").click();
+  await until(() => buttonOf(chat, "Undo"));
+  return { chat, asOther };
+}
+
+/** Clicks Undo, and returns the commands that it has sent when it has an outcome. */
+async function undo(server, chat) {
+  const before = sent(server, "moderate").length;
+  buttonOf(chat, "Undo").click();
+  await until(() => textOf(chat, "notice") || sent(server, "moderate").length > before);
+  return sent(server, "moderate").slice(before);
+}
+
+test("Undo does not bring back an earlier timeout after a colleague has lifted the new one", async (t) => {
+  const server = serve(t);
+  const { chat, asOther } = await replaceTimeout(t, server);
+  await asOther.moderate({ action: "unmute", user: "eve" });
+
+  assert.deepEqual(await undo(server, chat), []);
+});
+
+test("Undo keeps what the same moderator has given since in another tab", async (t) => {
+  const server = serve(t);
+  const { chat, asOther } = await replaceTimeout(t, server, "ada");
+  await asOther.moderate({ action: "mute", user: "eve", for: 3_600_000 });
+
+  assert.deepEqual(await undo(server, chat), []);
+});
+
+test("Undo changes nothing if it cannot read the present sanction, and offers to lift it", async (t) => {
+  const server = serve(t);
+  const { chat } = await replaceTimeout(t, server);
+  server.refuse("sanctions", "unsupported");
+
+  assert.deepEqual(await undo(server, chat), []);
+  assert.match(textOf(chat, "notice"), /Lift$/);
+});
+
 test("a moderator who loses the role during a sanction is told that it was not given", async (t) => {
   const server = serve(t);
   const { lobby, chat } = await moderate(server);

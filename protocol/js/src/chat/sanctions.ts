@@ -36,19 +36,26 @@ async function sanction(desk: Desk, action: Action, message: MessageCopy, terms:
 
   // Without a known name, the id must not replace the name that an earlier sanction has.
   const person = name === user ? { user } : { user, name };
-  const { kept } = await (isBan ? room.moderate({ action, ...person, ...others }) : timeOut(desk, { ...person, ...terms }));
+  const { kept, until } = await (isBan ? room.moderate({ action, ...person, ...others }) : timeOut(desk, { ...person, ...terms }));
 
   const outcome = isBan ? strings.userBanned : strings.userTimedOut;
   const values = { name: isolate(name), duration: formatDuration(strings, length) };
   if (kept) return notice.inform(fill(strings.keptLonger, values));
-  if (earlier === "unknown") return notice.inform(fill(outcome, values), () => lift(desk, action, user), strings.lift);
 
+  const offerLift = () => notice.inform(fill(outcome, values), () => lift(desk, action, user), strings.lift);
+  if (earlier === "unknown") return offerLift();
+
+  // In a raid, several moderators act on the same user within seconds. The protocol has no conditional write for sanctions, so
+  // Undo still overwrites a change that is made between its read and its write.
   const undo = async () => {
-    // In a raid, several moderators act on the same user within seconds.
     const current = await findSanction(room, user, action);
     if (!stillModerates(desk, moderator)) return;
+    if (current === "unknown") return offerLift();
 
-    const isReplaced = typeof current === "object" && current.by !== moderator;
+    // Whoever has lifted the new sanction wanted the user to have none.
+    if (!current && earlier) return notice.inform(strings.lifted);
+
+    const isReplaced = current && (current.by !== moderator || current.until !== until);
     if (isReplaced) return notice.inform(fill(strings.replacedSince, values));
     await (earlier ? restore(desk, earlier) : lift(desk, action, user));
   };

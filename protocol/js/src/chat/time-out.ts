@@ -21,9 +21,9 @@ export async function timeOut({ client, room }: Context, terms: Terms): Promise<
 
   const { purge, ...mute } = terms;
   const kept = await isMutedBeyond(room, terms.user, serverTime(client) + terms.for);
-  if (!kept) await room.moderate({ action: "mute", ...mute });
+  const result = kept ? { kept } : await room.moderate({ action: "mute", ...mute });
   if (purge) await room.moderate({ action: "purge", user: terms.user, reason: terms.reason });
-  return { kept };
+  return result;
 }
 
 /** An edge that does not know an action calls it a bad argument. */
