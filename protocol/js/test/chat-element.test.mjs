@@ -530,6 +530,28 @@ test("Undo changes nothing if it cannot read the present sanction, and offers to
   assert.match(textOf(chat, "notice"), /Lift$/);
 });
 
+test("a review card names the reporters who have written or are in the room", async (t) => {
+  const server = serve(t, { verify: (token) => ({ user: token, name: token.toUpperCase() }) });
+  const lobby = server.room("lobby");
+  lobby.role("ada", "moderator");
+  const seq = lobby.publish("an insult", "eve");
+  const chat = await mount();
+
+  for (const user of ["writer", "lurker", "gone"]) {
+    const client = createClient({ endpoints: endpoint, token: user });
+    t.after(() => client.close());
+    const room = client.room("lobby");
+    await room.join();
+    if (user === "writer") await room.publish("hey");
+    await room.report(seq);
+    if (user !== "lurker") client.close();
+  }
+  await until(() => buttonOf(chat, "Review 1"));
+  buttonOf(chat, "Review 1").click();
+
+  await until(() => textOf(chat, "review-item").includes("Reported by WRITER, LURKER, gone"));
+});
+
 test("a moderator who loses the role during a sanction is told that it was not given", async (t) => {
   const server = serve(t);
   const { lobby, chat } = await moderate(server);

@@ -1,12 +1,14 @@
 // The review queue, for moderators: held and reported messages, oldest first.
 //
-// A card keeps its place and its size, also after another moderator has decided it. New cards are added at the end.
+// A card keeps its place, also after another moderator has decided it. It never shrinks, and grows only while nobody aims. New cards
+// are added at the end.
 import type { ReviewItem, ReviewQueue } from "../index.js";
 import { choices, markDone } from "./cards.js";
 import { button, create, hasFocus, setText } from "./dom.js";
 import { keepHeights } from "./hold.js";
 import { drawMessage } from "./message.js";
 import type { Desk } from "./panel.js";
+import { Reporters } from "./reporters.js";
 import { openSanction } from "./sanctions.js";
 import { failureSentence } from "./sentences.js";
 import { fill, isolate } from "./strings.js";
@@ -19,6 +21,8 @@ export function openReview(desk: Desk): void {
   const list = create("div", { class: "stack" });
   const note = create("p", { class: "note" }, strings.loading);
   const cards = new Map<string, { element: HTMLElement; version: string }>();
+  let queue: ReviewQueue | undefined;
+  const reporters = new Reporters(room, () => queue && show(queue));
 
   const removeDecided = () => {
     for (const [key, { element }] of cards) {
@@ -30,24 +34,41 @@ export function openReview(desk: Desk): void {
     hold.moved(list);
   };
 
+  // More or longer names may need another row.
+  const letCardsGrow = () => {
+    const previousHeight = list.offsetHeight;
+    for (const { element } of cards.values()) {
+      const { style } = element.firstChild as HTMLElement;
+      style.minHeight = style.height || style.minHeight;
+      style.height = "";
+    }
+    if (list.offsetHeight !== previousHeight) hold.moved(list);
+  };
+
   const showItem = (item: ReviewItem) => {
     // After a restore, another item may have the same id.
     const key = `${item.id} ${item.time}`;
-    const version = `${item.reporters.length} ${item.message.gone}`;
+    const names = item.reporters.map((user) => reporters.nameOf(user));
+    const version = `${names} ${item.message.gone}`;
     const known = cards.get(key);
-    const element = known?.element ?? list.appendChild(drawItem(desk, item));
+    const element = known?.element ?? list.appendChild(drawItem(desk, item, names));
     cards.set(key, { element, version });
 
     if (known && known.version !== version) {
       const body = element.firstChild as HTMLElement;
       keepHeights([body]);
-      body.replaceChildren(...describe(desk, item));
+      body.replaceChildren(...describe(desk, item, names));
+      hold.run(letCardsGrow);
     }
     return element;
   };
 
-  const show = ({ items, waiting, error }: ReviewQueue) => {
+  const show = (latest: ReviewQueue) => {
+    const { items, waiting, error } = latest;
+    queue = latest;
+
     const undecided = new Set(items.map(showItem));
+    void reporters.search();
     for (const { element } of cards.values()) markDone(element, !undecided.has(element));
     if (cards.size > maxCards) hold.run(removeDecided);
 
@@ -62,11 +83,11 @@ export function openReview(desk: Desk): void {
     control: button(strings.hideDecided, removeDecided, "link"),
     isTall: true,
     isAllowed: () => room.state.can.moderate,
-    cleanups: [room.watchReview(show)],
+    cleanups: [room.watchReview(show), () => (queue = undefined)],
   });
 }
 
-function drawItem(desk: Desk, item: ReviewItem): HTMLElement {
+function drawItem(desk: Desk, item: ReviewItem, reporterNames: string[]): HTMLElement {
   const { room, strings, panel } = desk;
   const isHeld = item.source === "held";
 
@@ -83,18 +104,20 @@ function drawItem(desk: Desk, item: ReviewItem): HTMLElement {
   );
   const banButton = button(strings.ban, () => openSanction(desk, "ban", item.message), "danger");
 
-  const body = create("div", { class: "content" }, ...describe(desk, item));
+  const body = create("div", { class: "content" }, ...describe(desk, item, reporterNames));
   const buttons = create("div", { class: "buttons" }, decisions, banButton);
   return create("div", { class: "card", part: "review-item", tabindex: "-1" }, body, buttons);
 }
 
-function describe(desk: Desk, item: ReviewItem): HTMLElement[] {
+function describe(desk: Desk, item: ReviewItem, reporterNames: string[]): HTMLElement[] {
   const { strings } = desk;
   const source =
     item.source === "held"
       ? fill(strings.heldBy, { rule: item.rule ?? "" })
-      : fill(strings.reportedBy, { names: item.reporters.map(isolate).join(", ") });
+      : fill(strings.reportedBy, { names: reporterNames.map(isolate).join(", ") });
   const details = [item.match, item.reason].filter((detail): detail is string => !!detail).map(isolate);
 
-  return [drawMessage(desk, item.message), create("div", { class: "note" }, [source, ...details].join(" · "))];
+  // Names are not unique, so the tooltip has the ids.
+  const note = create("div", { class: "note", title: item.reporters.join(", ") || undefined }, [source, ...details].join(" · "));
+  return [drawMessage(desk, item.message), note];
 }

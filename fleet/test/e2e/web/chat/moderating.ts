@@ -123,7 +123,7 @@ export const moderating: Scenarios = {
     await viewer.open(room, mia);
 
     await viewer.click("Review 3");
-    await viewer.sees("review-item", /Reported by bob.*insult/);
+    await viewer.sees("review-item", /Reported by Bob.*insult/);
     await viewer.inspect("review");
 
     // A new item must not push another button under the pointer.
