@@ -11,7 +11,7 @@ const idOf = ({ room, epoch, seq }: SiteEvent) => `${room} ${epoch} ${seq}`;
 
 export class Announcements {
   /** A screen reader speaks only what is added to a live region, so this one is never hidden. */
-  readonly element = create("div", { role: "status", "aria-atomic": "false" }, create("div"));
+  readonly element = create("div", { role: "status", "aria-atomic": "false" }, create("div", { class: "announcements" }));
   private readonly banner: Banner;
   private readonly unwatch: Off;
 
@@ -29,7 +29,12 @@ export class Announcements {
   private readonly update = (): void => {
     const { events } = this.context;
     const current = events.current.filter((event) => event.text.trim() && !events.dismissed.has(idOf(event)));
-    const shown = current.sort((a, b) => a.time - b.time).slice(-maxShown);
+
+    // The newest comes first, because a short chat has space for only one.
+    const shown = current
+      .sort((a, b) => a.time - b.time)
+      .slice(-maxShown)
+      .reverse();
     this.banner.conceal((id) => !current.some((event) => idOf(event) === id));
     this.banner.show(shown.map((event) => this.draw(event)));
     this.banner.updateAtEnd(shown, this.update);

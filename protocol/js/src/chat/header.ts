@@ -15,7 +15,7 @@ import type { Video } from "./video.js";
 export class Header {
   readonly element: HTMLElement;
   /** What stands between the bar and the list. */
-  readonly banners: readonly HTMLElement[];
+  readonly banners: HTMLElement;
   private readonly ticker: PaidTicker;
   private readonly announcements: Announcements;
   private readonly pinned: Banner;
@@ -38,7 +38,7 @@ export class Header {
     this.ticker = new PaidTicker(desk, video);
     this.announcements = new Announcements(desk);
     this.pinned = new Banner(create("div", { class: "pinned", part: "pinned" }), desk);
-    this.banners = [this.announcements.element, this.pinned.element, this.ticker.element];
+    this.banners = create("div", { class: "banners" }, this.announcements.element, this.pinned.element, this.ticker.element);
     this.numbers = new Intl.NumberFormat(locale);
     this.raidLabel = create("span", { class: "badge" }, strings.raidMode);
     this.toolsButton = iconButton("tools", strings.tools, () => openTools(desk));

@@ -36,7 +36,9 @@ async function sanction(desk: Desk, action: Action, message: MessageCopy, terms:
 
   // Without a known name, the id must not replace the name that an earlier sanction has.
   const person = name === user ? { user } : { user, name };
-  const { kept, until } = await (isBan ? room.moderate({ action, ...person, ...others }) : timeOut(desk, { ...person, ...terms }));
+  const { kept, until } = await (isBan
+    ? room.moderate({ action, ...person, ...others })
+    : timeOut(desk, { ...person, ...terms }));
 
   const outcome = isBan ? strings.userBanned : strings.userTimedOut;
   const values = { name: isolate(name), duration: formatDuration(strings, length) };

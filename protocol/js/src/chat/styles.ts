@@ -68,16 +68,23 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
 .primary.danger, button.primary.danger:hover { background: var(--danger); color: var(--on-accent); }
 .link { min-height: 24px; padding: 0 4px; border: 0; background: none; color: var(--accent); }
 
-.header, .pinned, .announcement, .ticker { flex: none; border-bottom: 1px solid var(--border); }
-.header { min-height: 45px; padding: 4px 6px; padding-inline-start: 12px; }
+.header, .pinned, .announcement, .ticker { border-bottom: 1px solid var(--border); }
+.header { flex: none; min-height: 45px; padding: 4px 6px; padding-inline-start: 12px; }
 /* The bar keeps its height, or a growing count would move the banners. What needs a third row is left out. */
 .title { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0 8px; max-height: 2.5em; overflow: hidden; line-height: 1.25; white-space: nowrap; }
 .count:not(:empty) { padding: 0 6px; border-radius: 9px; background: var(--accent); color: var(--on-accent); font-size: .85em; }
-.pinned { display: flex; align-items: start; gap: 6px; padding: 6px 12px; background: var(--surface); }
-.pinned > .grow { max-height: 5.8em; overflow-y: auto; }
-.announcement { padding-inline: 12px 6px; background: var(--mention); }
-.announcement > .grow { max-height: 2.9em; margin-block: 4px; overflow-y: auto; }
-.ticker { display: flex; gap: 6px; padding: 5px 8px; overflow-x: auto; scrollbar-width: none; }
+/* However many there are, the list keeps two lines or more. The banners share the rest, down to a row each, and then scroll. */
+.banners { display: grid; flex: none; grid-template-columns: minmax(0, 1fr); max-height: min(60%, 100% - 4.5em); overflow-y: auto; }
+.banners, .announcements, .grow, .remarks { scrollbar-width: thin; }
+.banners > [role=status], .announcements { display: grid; overflow-y: auto; }
+.banners > :has(.announcement), .announcement, .pinned { min-height: 2em; }
+.pinned { display: flex; gap: 6px; padding: 0 12px; overflow: hidden; background: var(--surface); }
+.pinned > .grow { max-height: 5.8em; margin-block: 4px; overflow-y: auto; }
+.pinned > button { align-self: start; margin-top: 2px; }
+.announcement { padding-inline: 12px 6px; overflow: hidden; background: var(--mention); }
+.announcement .icon { align-self: start; height: 28px; }
+.announcement > .grow { align-self: stretch; max-height: 2.9em; margin-block: 4px; overflow-y: auto; }
+.ticker { display: flex; gap: 6px; height: max-content; padding: 5px 8px; overflow-x: auto; scrollbar-width: none; }
 .ticker button::before { content: "★ " / ""; }
 .ticker button {
   max-width: 15em; min-height: 26px; padding: 0 10px; overflow: hidden; border-color: #e0a100; border-radius: 13px;
@@ -171,7 +178,12 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .field { min-height: 28px; }
 
 .dock { display: flex; flex: none; flex-direction: column; justify-content: flex-end; }
-.footer { position: relative; flex: none; padding: 8px; border-top: 1px solid var(--border); background: var(--background); }
+/* It leaves space for the header and two lines. Only the notice and the status give way, and scroll. */
+.footer {
+  position: relative; display: flex; flex: none; flex-direction: column; justify-content: flex-end; max-height: calc(100cqh - 7.5em);
+  padding: 8px; border-top: 1px solid var(--border); background: var(--background);
+}
+.remarks { overflow-y: auto; }
 .notice:not(:empty) {
   max-height: 6em; margin-bottom: 8px; padding: 6px 10px; overflow: hidden;
   border-radius: var(--radius); background: var(--mention); font-size: .93em;
@@ -210,7 +222,6 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
   .pinned .label { display: none; }
   .pinned > .grow { max-height: 2.9em; }
   .ticker { padding-block: 3px; }
-  .announcement .icon { height: 28px; }
   .footer { padding: 6px; }
   .panel > .row { padding-block: 0; }
   .stage:has(.panel:not([hidden])) + .dock .reactions { display: none; }
@@ -221,6 +232,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 }
 @container (max-height: 280px) {
   .ticker, .reactions { display: none; }
+  .footer { max-height: calc(100cqh - 5em); }
   .pinned > .grow { max-height: 1.45em; }
 }
 

@@ -103,8 +103,9 @@ export function chatView(context: Context, draft: Draft): View {
   });
   const unwatch = watchState(context, update);
 
-  const stage = create("div", { class: "stage" }, ...header.banners, list.element, panel.element);
-  const footer = create("div", { class: "footer" }, notice.element, status.element, reactions.element, composer.element);
+  const stage = create("div", { class: "stage" }, header.banners, list.element, panel.element);
+  const remarks = create("div", { class: "remarks" }, notice.element, status.element);
+  const footer = create("div", { class: "footer" }, remarks, reactions.element, composer.element);
   hold.watch(stage);
   panel.closeOnClickIn(stage);
   footer.addEventListener("input", () => hold.release());

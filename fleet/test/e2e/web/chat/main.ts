@@ -17,6 +17,7 @@ import { reading } from "./reading.js";
 import { scrolling } from "./scrolling.js";
 import { Server } from "./server.js";
 import { Site } from "./site.js";
+import { small } from "./small.js";
 import { states } from "./states.js";
 import { video } from "./video.js";
 import { narrow, Viewer } from "./viewer.js";
@@ -35,6 +36,7 @@ const scenarios = Object.entries({
   ...states,
   ...video,
   ...pages,
+  ...small,
   ...(browserName === "chromium" && phone),
 }).filter(([name]) => only.test(name));
 assert.ok(scenarios.length > 0, `no scenario matches ${only}`);

@@ -146,6 +146,6 @@ export const pages: Scenarios = {
     await viewer.inspect("announcements");
 
     await viewer.click("Hide this notice");
-    await viewer.doesNotSee("announcement", "The stream has ended");
+    await viewer.doesNotSee("announcement", "Maintenance");
   },
 };
