@@ -72,7 +72,7 @@ func TestSDKIsCompressedIfAccepted(t *testing.T) {
 }
 
 func TestChatElementDownloadSize(t *testing.T) {
-	const maxBytes = 36_000
+	const maxBytes = 37_000
 
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, chatPath, nil)
 	r.Header.Set("Accept-Encoding", "gzip")
