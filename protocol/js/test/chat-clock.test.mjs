@@ -105,8 +105,9 @@ test("the wait in slow mode passes during a sleep", async (t) => {
   await until(() => !countdown.textContent);
 });
 
-for (const hours of [1, -1]) {
-  test(`Undo returns to the rest of an earlier timeout after the device's clock is moved by ${hours} h`, async (t) => {
+// A larger step would also end the timeouts on the fake server.
+for (const minutes of [2, -2]) {
+  test(`Undo returns to the rest of an earlier timeout after the device's clock is moved by ${minutes} min`, async (t) => {
     const { server, chat, lobby, moveClock } = await start(t, "moderator");
     const commands = () => server.sent.filter(({ command }) => command === "moderate").map(({ body }) => body);
     const room = chat.client.room("lobby");
@@ -117,7 +118,7 @@ for (const hours of [1, -1]) {
     buttonOf(chat, "10 min").click();
     await until(() => buttonOf(chat, "Undo"));
 
-    moveClock(hours * hour);
+    moveClock(minutes * 60_000);
     buttonOf(chat, "Undo").click();
     await until(() => commands().length === 3);
 

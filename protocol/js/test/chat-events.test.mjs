@@ -216,9 +216,9 @@ test("a closed notice stays closed in the next room", async (t) => {
   publish("events", "news", "Hello", { seconds: 600 });
   publish("events", "status", "Welcome", { seconds: 600 });
   const chat = await mount({ events: "events" });
-  await until(() => textOf(chat, "announcement") === "Hello,Welcome");
+  await until(() => textOf(chat, "announcement") === "Welcome,Hello");
 
-  parts(chat, "announcement")[0].querySelector("button").click();
+  parts(chat, "announcement").at(-1).querySelector("button").click();
   chat.room = "stage";
   await Promise.resolve();
 
