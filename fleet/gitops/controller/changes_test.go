@@ -132,6 +132,38 @@ func (s *simulation) tryRollback(back Rollback) error {
 	return err
 }
 
+func TestPlanNamesFileThatOnlySeemsToPause(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		s.push(map[string][]byte{"fleet/paused.flag": nil, "fleet/README.md": nil}, "main")
+
+		got := s.plan(d).Notes
+
+		want := []string{"fleet/paused.flag does not pause rollouts; if it should, rename it to fleet/paused"}
+		if !slices.Equal(got, want) {
+			s.Errorf("got the notes %q, want %q", got, want)
+		}
+	})
+}
+
+func TestFileThatOnlySeemsToPauseIsLoggedOnce(t *testing.T) {
+	need.Tier(t, need.Slow)
+	onBranch(t, "rendered", func(s *simulation, d draft) {
+		var log strings.Builder
+		s.watcher.Logf = func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) }
+		d.origin = 1
+		s.merge(d)
+		s.until("wave 1: eu-1: moved")
+
+		s.push(map[string][]byte{"fleet/paused.flag": nil}, "main")
+		s.until("wave 2: us-1: moved")
+
+		if got := strings.Count(log.String(), "fleet/paused.flag does not pause"); got != 1 {
+			s.Errorf("got %d warnings, want 1:\n%s", got, &log)
+		}
+	})
+}
+
 func TestWavesWithoutChangesAreSkipped(t *testing.T) {
 	need.Tier(t, need.Slow)
 	onBranch(t, "rendered", func(s *simulation, d draft) {

@@ -26,18 +26,19 @@ const coreTimeout = time.Minute
 // A Survey compares a fleet file with one commit of the repository, and reads what runs.
 type Survey struct {
 	*change.Change
-	access  Access
-	history history
-	heads   [2]string                // of the repository, when the survey was made
-	paused  string                   // why rollouts are paused; empty: they are not
-	waves   *rollout.Record          // the rollout of waves that is under way, or nil
-	reshape *rollout.Record          // the reshaping that is under way, or nil
-	current map[string]rollout.Moved // the last change of each cluster's folder
+	access        Access
+	history       history
+	heads         [2]string                // of the repository, when the survey was made
+	paused        string                   // why rollouts are paused; empty: they are not
+	pauseWarnings []string                 // about files that only seem to pause them
+	waves         *rollout.Record          // the rollout of waves that is under way, or nil
+	reshape       *rollout.Record          // the reshaping that is under way, or nil
+	current       map[string]rollout.Moved // the last change of each cluster's folder
 }
 
 // Survey compares a fleet file with the repository's newest commit. It reads no cluster yet.
 func (a Access) Survey(repo *rollout.Repo, f *spec.Fleet) (s *Survey, err error) {
-	s = &Survey{access: a, heads: repo.Heads(), paused: repo.Paused(), current: map[string]rollout.Moved{}}
+	s = &Survey{access: a, heads: repo.Heads(), paused: repo.Paused(), pauseWarnings: repo.PauseWarnings(), current: map[string]rollout.Moved{}}
 	if s.waves, s.reshape, err = repo.UnderWay(); err != nil {
 		return nil, err
 	}
@@ -151,6 +152,7 @@ func (s *Survey) makePlan(ctx context.Context) (plan *change.Plan, barred *barre
 	if s.paused != "" {
 		plan.Notes = append(plan.Notes, "rollouts are paused: "+s.paused)
 	}
+	plan.Notes = append(plan.Notes, s.pauseWarnings...)
 	if rec := cmp.Or(s.waves, s.reshape); rec != nil {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("the rollout %s (%s) has not ended", rec.ID, rec.Title))
 	}

@@ -27,6 +27,7 @@ type Watcher struct {
 	verdict      error     // why the fleet file at settledHeads is not rolled out
 	lastIdle     time.Time // when the watcher last had nothing to wait for, or was paused
 	reading      reading   // the last one of the clusters
+	warnings     []string  // about the repository; they have been logged
 }
 
 // readingLasts is how long a reading of the clusters is good enough for the metrics. It is a usual scrape interval.
@@ -100,6 +101,7 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 	if err := w.Repo.Fetch(ctx); err != nil {
 		return "", err
 	}
+	w.logNewWarnings()
 
 	// Next can return both a file and an error: an unfinished rollout continues even if a newer fleet file is rejected.
 	text, rejected := w.Repo.Next(continuesIn(w.Repo), time.Now())
@@ -128,6 +130,17 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 		w.verdict = err
 	}
 	return waits, cmp.Or(err, rejected, w.runner.LeftOut())
+}
+
+// logNewWarnings does not wait for the next plan, because whoever wants to pause a running rollout is watching the log.
+func (w *Watcher) logNewWarnings() {
+	warnings := w.Repo.PauseWarnings()
+	for _, warning := range warnings {
+		if !slices.Contains(w.warnings, warning) {
+			w.Logf("%s", warning)
+		}
+	}
+	w.warnings = warnings
 }
 
 // isVerdict reports whether an error persists until the repository changes.

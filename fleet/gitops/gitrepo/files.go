@@ -89,6 +89,20 @@ func (c *Clone) Has(commit, name string) (bool, error) {
 	return !e.Hash.IsZero(), err
 }
 
+// Names returns the names of the files and folders in a folder of a commit; none if there is no such folder.
+func (c *Clone) Names(commit, folder string) (names []string, err error) {
+	e, err := c.entry(commit, folder)
+	if err != nil {
+		return nil, err
+	}
+
+	entries, err := c.children(e)
+	for _, child := range entries {
+		names = append(names, child.Name)
+	}
+	return names, err
+}
+
 // File returns a file of a commit, or fs.ErrNotExist.
 func (c *Clone) File(commit, name string) ([]byte, error) {
 	e, err := c.entry(commit, name)
