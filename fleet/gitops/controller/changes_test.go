@@ -436,6 +436,42 @@ func TestRollbackDoesNotUndoRunningRevert(t *testing.T) {
 	})
 }
 
+// The refusal names a way that keeps the checks of the level and the addresses, and that way works.
+func TestMergeUndoesRunningRevert(t *testing.T) {
+	need.Tier(t, need.Slow)
+	undo := func(s *simulation, older, newer draft, advice string) {
+		s.roll(newer)
+		s.merge(older)
+		s.until("wave 1: eu-1: moved")
+		s.wantText(fmt.Sprint(s.tryRollback(Rollback{})), advice)
+
+		if newer.image != older.image {
+			newer.attempt = older.attempt + 1
+		}
+		s.wantNoWave(s.roll(newer))
+		s.wantEverywhere(newer.service)
+		s.check(s.err)
+
+		// The older fleet file is not barred.
+		s.roll(older)
+		s.wantEverywhere(older.service)
+	}
+	ofSetting := func(s *simulation, older draft) {
+		newer := older
+		newer.origin = 1
+		undo(s, older, newer, "revert it on the branch main: it is then withdrawn")
+	}
+	ofImage := func(s *simulation, older draft) {
+		newer := older
+		newer.image = s.newImage("")
+		undo(s, older, newer, "revert it on the branch main, with version.attempt: 1 in the same commit: it is then withdrawn")
+	}
+
+	t.Run("setting", func(t *testing.T) { onBranches(t, ofSetting) })
+	t.Run("image", func(t *testing.T) { onBranches(t, ofImage) })
+	t.Run("image with automation", func(t *testing.T) { withImageAutomation(t, ofImage) })
+}
+
 func TestUncheckedRollbackUndoesRunningRevert(t *testing.T) {
 	need.Tier(t, need.Slow)
 	onBranch(t, "rendered", func(s *simulation, d draft) {
@@ -443,7 +479,7 @@ func TestUncheckedRollbackUndoesRunningRevert(t *testing.T) {
 		s.roll(d)
 		s.merge(firstDraft())
 		s.until("wave 1: eu-1: moved")
-		s.wantText(fmt.Sprint(s.tryRollback(Rollback{})), "pass --unchecked")
+		s.wantText(fmt.Sprint(s.tryRollback(Rollback{})), "a rollback would undo that revert")
 
 		s.check(s.tryRollback(Rollback{Unchecked: true}))
 		s.rest()

@@ -112,8 +112,18 @@ func checkNotReverting(repo *rollout.Repo, rec *rollout.Record) error {
 	if reverted == nil {
 		return err
 	}
+
+	// The revert has barred the image that it leaves.
+	undo := "revert it on the branch " + repo.Source
+	older := parseEarlier(repo.Describing(rec))
+	newer := parseEarlier(repo.Describing(reverted))
+	if newer != nil && newer.Version.Digest != older.Version.Digest {
+		undo += fmt.Sprintf(", with version.attempt: %d in the same commit", older.Version.Attempt+1)
+	}
+
 	return fmt.Errorf("a revert of the last rollout (%s) is at wave %d of %d, and a rollback would undo that revert; "+
-		"let the revert finish (barrage fleet status), or pass --unchecked if the revert itself does harm", reverted.Title, len(rec.WaveTimes()), rec.Waves)
+		"let the revert finish (barrage fleet status). If the revert itself does harm, %s: it is then withdrawn from all regions at once",
+		reverted.Title, len(rec.WaveTimes()), rec.Waves, undo)
 }
 
 // restore runs a rollback until it ends. It acts on the clusters that the repository has files for,
