@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,9 +23,10 @@ import (
 type historyRow struct {
 	ID       string      `json:"id"`
 	Version  string      `json:"version"`
-	Outcome  string      `json:"outcome"` // see controller.Outcome
-	Waves    []time.Time `json:"waves"`   // when each wave began
-	Of       int         `json:"of"`      // the number of planned waves
+	Outcome  string      `json:"outcome"`         // see controller.Outcome
+	Cause    string      `json:"cause,omitempty"` // see controller.Cause
+	Waves    []time.Time `json:"waves"`           // when each wave began
+	Of       int         `json:"of"`              // the number of planned waves
 	Ended    *time.Time  `json:"ended,omitempty"`
 	Commit   string      `json:"commit"` // newest commit of the rollout
 	Evidence []string    `json:"evidence,omitempty"`
@@ -50,6 +52,8 @@ func historyRows(records []*rollout.Record) []historyRow {
 	list := make([]historyRow, 0, len(records))
 	for i, record := range records {
 		entry := historyRow{ID: record.ID, Version: record.Title, Outcome: controller.Outcome(record), Waves: record.WaveTimes(), Of: record.Waves, Commit: record.Newest}
+		entry.Cause = controller.Cause(record)
+
 		// Records are sorted newest first. If an older one is still rolling back, a later rollout has replaced it.
 		if i > 0 && entry.Outcome == controller.RollingBack {
 			entry.Outcome = controller.Superseded
@@ -67,7 +71,7 @@ func historyRows(records []*rollout.Record) []historyRow {
 
 func timeline(stdout io.Writer, list []historyRow, pauseReason string) error {
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "BEGAN\tVERSION\tWAVES\tOUTCOME\tTOOK\tEVIDENCE")
+	fmt.Fprintln(w, "BEGAN\tVERSION\tWAVES\tOUTCOME\tCAUSE\tTOOK\tEVIDENCE")
 
 	for _, entry := range list {
 		took, evidence := "-", "-"
@@ -80,7 +84,8 @@ func timeline(stdout io.Writer, list []historyRow, pauseReason string) error {
 		if len(entry.Evidence) > 1 {
 			evidence += fmt.Sprintf(" (and %d more lines: git show %s)", len(entry.Evidence)-1, entry.Commit[:12])
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", human.Time(entry.Waves[0]), entry.Version, len(entry.Waves), entry.Of, entry.Outcome, took, evidence)
+		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\t%s\n",
+			human.Time(entry.Waves[0]), entry.Version, len(entry.Waves), entry.Of, entry.Outcome, cmp.Or(entry.Cause, "-"), took, evidence)
 	}
 
 	err := w.Flush()

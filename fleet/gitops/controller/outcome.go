@@ -23,3 +23,20 @@ func Outcome(r *rollout.Record) string {
 	}
 	return UnderWay
 }
+
+// Cause says why a rollout was stopped; empty if it was not. One that could not be rolled back has a cause and the outcome Done.
+func Cause(r *rollout.Record) string {
+	switch {
+	case r.ByHand:
+		return "by hand"
+	case r.Unproven:
+		return "unproven"
+	case r.Failed:
+		return "failed"
+	case r.Retried:
+		return "retried"
+	case r.Reverting != "" || r.Kept:
+		return "withdrawn"
+	}
+	return ""
+}

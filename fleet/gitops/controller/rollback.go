@@ -135,7 +135,7 @@ func (b *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Flee
 	}
 	f, _ = s.Waves()
 	fleet := Options{Access: b.Access, IgnoreQuorum: b.IgnoreQuorum}.fleet(repo, &observer{fleet: f, kubeconfig: b.Kubeconfig}, b.Progressf)
-	back := &rollout.Rollback{Fleet: &fleet, ID: rec.ID, Evidence: why}
+	back := &rollout.Rollback{Fleet: &fleet, ID: rec.ID, Evidence: why, ByHand: true}
 	if !b.Unchecked && !rec.Restored {
 		if err := checkRollback(ctx, &fleet, rec); err != nil {
 			return err

@@ -31,6 +31,7 @@ type Record struct {
 	Failed   bool // the version was unhealthy, or was rolled back by hand
 	Unproven bool // it counts as failed, but nothing shows that the change was at fault
 	Retried  bool // it was withdrawn to be tried again
+	ByHand   bool // an operator's command began the rollback; releases up to 0.5.0 do not record that
 	Kept     bool // it has ended early, and could not be rolled back
 	// ImageReverted is true if the rollout was undone because Git asked for the previous image.
 	ImageReverted bool
@@ -163,6 +164,7 @@ func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 		r.Failed = trailers.Cause != causeWithdrawn
 		r.Unproven = trailers.Cause == causeUnproven
 		r.Retried = trailers.Retried
+		r.ByHand = trailers.ByHand
 		r.ImageReverted = trailers.ImageReverted
 	}
 

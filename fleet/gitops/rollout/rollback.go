@@ -23,6 +23,7 @@ type Rollback struct {
 	Withdrawn bool   // the version has not failed
 
 	ImageReverted bool // Record.ImageReverted
+	ByHand        bool // Record.ByHand
 
 	unproven bool      // Record.Unproven
 	retried  bool      // Record.Retried
@@ -182,6 +183,7 @@ func (b *Rollback) commit(ctx context.Context, rec *Record, end string, c Change
 		c.Cause = causeUnproven
 	}
 	c.Retried = b.retried && rec.Reverting == ""
+	c.ByHand = b.ByHand && rec.Reverting == ""
 	c.ImageReverted = b.ImageReverted && rec.Reverting == ""
 	if _, err := b.Repo.Commit(ctx, c); err != nil {
 		return fmt.Errorf("roll back %s: %w\n%s", rec.Title, err, b.Evidence)

@@ -24,6 +24,7 @@ const (
 	trailerSkipped  = "Fleet-Skipped-Waves"
 	trailerReverted = "Fleet-Image-Reverted"
 	trailerRetried  = "Fleet-Retried"
+	trailerByHand   = "Fleet-By-Hand"
 	trailerCapacity = "Fleet-Capacity"
 )
 
@@ -65,6 +66,7 @@ type Trailers struct {
 	FailingBefore  []string // Moved.FailingBefore
 	ImageReverted  bool     // Record.ImageReverted; set for the first commit of a rollback
 	Retried        bool     // Record.Retried; set for the first commit of a rollback
+	ByHand         bool     // Record.ByHand; set for the first commit of a rollback
 
 	Capacity string // set instead of all the others, for a commit that raises the capacity
 }
@@ -100,6 +102,7 @@ func (t Trailers) text() string {
 	add(len(t.FailingBefore) > 0, trailerFailing, strings.Join(t.FailingBefore, " "))
 	add(t.ImageReverted, trailerReverted, "true")
 	add(t.Retried, trailerRetried, "true")
+	add(t.ByHand, trailerByHand, "true")
 	add(t.Reshapes, trailerReshape, "true")
 	add(t.Level > 0, trailerLevel, strconv.Itoa(t.Level))
 	add(t.LevelAfter > 0, trailerNewLevel, strconv.Itoa(t.LevelAfter))
@@ -143,6 +146,7 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 		FailingBefore: strings.Fields(values[trailerFailing]),
 		ImageReverted: values[trailerReverted] != "",
 		Retried:       values[trailerRetried] != "",
+		ByHand:        values[trailerByHand] != "",
 	}
 
 	if wave := values[trailerWave]; t.End == "" {
