@@ -42,9 +42,8 @@ func (e *Edge) reportProblems(ctx context.Context, monitor *watch.Monitor, opts 
 	var history access.History
 	monitor.Run(ctx, func(ctx context.Context) {
 		now := time.Now()
-		all := problem.CertificateExpires.FromErrors(
-			e.secure.CheckExpiry(now), e.secure.CheckFiles(), e.listeners.cert.CheckExpiry(now), e.listeners.cert.CheckFiles(now),
-		)
+		all := problem.OfCertificate("cluster", e.secure.CheckExpiry(now), e.secure.CheckFiles())
+		all = append(all, problem.OfCertificate("public", e.listeners.cert.CheckExpiry(now), e.listeners.cert.CheckFiles(now))...)
 		if e.cfg.Limits.PerAddress > 0 {
 			all = append(all, problem.ProxyNotTrusted.FromErrors(e.listeners.proxies.CheckTrust())...)
 		}

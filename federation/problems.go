@@ -22,8 +22,12 @@ type problemReporter struct {
 func (p problemReporter) run(ctx context.Context, s *Service) {
 	p.monitor.Run(ctx, func(ctx context.Context) {
 		now := time.Now()
-		certificates := problem.CertificateExpires.FromErrors(s.secure.CheckExpiry(now), s.secure.CheckFiles(), s.cert.CheckExpiry(now), s.cert.CheckFiles(now))
-		found := slices.Concat(certificates, s.signInProblems(), s.webhooks.Problems())
+		found := slices.Concat(
+			problem.OfCertificate("cluster", s.secure.CheckExpiry(now), s.secure.CheckFiles()),
+			problem.OfCertificate("public", s.cert.CheckExpiry(now), s.cert.CheckFiles(now)),
+			s.signInProblems(),
+			s.webhooks.Problems(),
+		)
 
 		report := &rpc.ProblemReport{Source: problem.FederationSource + p.name, Region: p.region, Problems: p.monitor.Problems(found...)}
 		if err := s.watcher.ReportProblems(ctx, report); err != nil {
@@ -35,10 +39,10 @@ func (p problemReporter) run(ctx context.Context, s *Service) {
 // signInProblems returns the reasons why staff cannot use the console or the admin API.
 func (s *Service) signInProblems() (found []*rpc.Problem) {
 	if s.verifier.LacksKeySet() {
-		found = append(found, problem.StaffCannotSignIn.Because("it cannot use the key set at auth.jwks_url, so it refuses that issuer's tokens; its log has the cause"))
+		found = append(found, problem.StaffCannotSignIn.About("auth.jwks_url", "it cannot use the key set at auth.jwks_url, so it refuses that issuer's tokens; its log has the cause"))
 	}
 	if s.signIn.NeverReached() {
-		found = append(found, problem.StaffCannotSignIn.Because("it has not reached the identity provider at oidc.issuer since its start; its log has the cause"))
+		found = append(found, problem.StaffCannotSignIn.About("oidc.issuer", "it has not reached the identity provider at oidc.issuer since its start; its log has the cause"))
 	}
 	return found
 }

@@ -79,7 +79,7 @@ func (s *Server) currentWarnings(now time.Time) (all []*rpc.Problem) {
 	for _, w := range s.port.Warnings(now) {
 		all = append(all, problem.TwoClusters.Because("%s", w))
 	}
-	all = append(all, problem.CertificateExpires.FromErrors(s.cfg.Credentials.CheckExpiry(now), s.cfg.Credentials.CheckFiles())...)
+	all = append(all, problem.OfCertificate("cluster", s.cfg.Credentials.CheckExpiry(now), s.cfg.Credentials.CheckFiles())...)
 	if s.shards.Control().NearlyFull() {
 		all = append(all, problem.DiskNearlyFull.Because("its disk is nearly full: follow the runbook disk-nearly-full"))
 	}

@@ -17,7 +17,7 @@ func (s *Service) Problems() (found []*rpc.Problem) {
 
 	for _, t := range s.running() {
 		if t.refused.Load() {
-			found = append(found, problem.WebhookBehind.Because(
+			found = append(found, problem.WebhookBehind.About("webhook "+t.name,
 				"it may not connect to the receiver of webhook %s; for a private network, set webhooks.private. See barrage webhook deliveries %[1]s", t.name))
 		}
 	}

@@ -79,6 +79,7 @@ type ListedProblem struct {
 	Drill         bool                   `protobuf:"varint,7,opt,name=drill,proto3" json:"drill,omitempty"`
 	Ended         bool                   `protobuf:"varint,8,opt,name=ended,proto3" json:"ended,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,9,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Subject       string                 `protobuf:"bytes,10,opt,name=subject,proto3" json:"subject,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -174,6 +175,13 @@ func (x *ListedProblem) GetSinceMs() int64 {
 		return x.SinceMs
 	}
 	return 0
+}
+
+func (x *ListedProblem) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
 }
 
 // ProblemReport replaces the previous report of the same process.
@@ -406,6 +414,7 @@ type Problem struct {
 	Cause         string                 `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
 	Ended         bool                   `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`                    // it was a single event, and is listed for a while so that an operator can see it
 	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // when its cause began, which may be long before it was first reported; 0: unknown
+	Subject       string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`                 // what it is about, such as "webhook shop"; empty: the process as a whole, or unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -466,6 +475,13 @@ func (x *Problem) GetSinceMs() int64 {
 		return x.SinceMs
 	}
 	return 0
+}
+
+func (x *Problem) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
 }
 
 // KnownProblems is what one core node contributes to the cluster's list of problems.
@@ -1275,7 +1291,7 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\n" +
 	"\x1bprotocol/rpc/activity.proto\x12\x0ebarrage.rpc.v1\"H\n" +
 	"\vProblemList\x129\n" +
-	"\bproblems\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.ListedProblemR\bproblems\"\xe4\x01\n" +
+	"\bproblems\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.ListedProblemR\bproblems\"\xfe\x01\n" +
 	"\rListedProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x16\n" +
@@ -1285,7 +1301,9 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\asymptom\x18\x06 \x01(\bR\asymptom\x12\x14\n" +
 	"\x05drill\x18\a \x01(\bR\x05drill\x12\x14\n" +
 	"\x05ended\x18\b \x01(\bR\x05ended\x12\x19\n" +
-	"\bsince_ms\x18\t \x01(\x03R\asinceMs\"\xf8\x01\n" +
+	"\bsince_ms\x18\t \x01(\x03R\asinceMs\x12\x18\n" +
+	"\asubject\x18\n" +
+	" \x01(\tR\asubject\"\xf8\x01\n" +
 	"\rProblemReport\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x123\n" +
@@ -1303,12 +1321,13 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\x05Guard\x12\x18\n" +
 	"\asetting\x18\x01 \x01(\tR\asetting\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x13\n" +
-	"\x05age_s\x18\x03 \x01(\rR\x04ageS\"d\n" +
+	"\x05age_s\x18\x03 \x01(\rR\x04ageS\"~\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05ended\x18\x03 \x01(\bR\x05ended\x12\x19\n" +
-	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\"\xca\x02\n" +
+	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x18\n" +
+	"\asubject\x18\x05 \x01(\tR\asubject\"\xca\x02\n" +
 	"\rKnownProblems\x12)\n" +
 	"\x03own\x18\x01 \x03(\v2\x17.barrage.rpc.v1.ProblemR\x03own\x127\n" +
 	"\areports\x18\x02 \x03(\v2\x1d.barrage.rpc.v1.ProblemReportR\areports\x12'\n" +

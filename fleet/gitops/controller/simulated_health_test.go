@@ -28,7 +28,7 @@ func (s *simulation) readHealth(reading *gate.Reading) {
 			c.users.Problems = append(c.users.Problems, problem.Item{Kind: problem.CertificateExpires, Region: other.region()})
 		}
 		if since := other.backlogSince; !since.IsZero() && time.Since(since) >= backlogListedAfter {
-			c.users.Problems = append(c.users.Problems, problem.Item{Kind: problem.WebhookBehind, Region: other.region(), SinceMs: since.UnixMilli()})
+			c.users.Problems = append(c.users.Problems, problem.Item{Kind: problem.WebhookBehind, Subject: "webhook of " + other.name, SinceMs: since.UnixMilli()})
 		}
 		if slices.ContainsFunc(other.voters, func(v *simulatedVoter) bool { return v.dead }) {
 			c.users.Problems = append(c.users.Problems, problem.Item{Kind: problem.ReplicaMissing, Region: other.region()})

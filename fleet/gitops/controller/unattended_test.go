@@ -147,6 +147,30 @@ func TestHarmThatOutlastsItsRollbackIsNoBaseline(t *testing.T) {
 	})
 }
 
+func TestOlderBacklogHidesNoNewOne(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		// The new backlog outlasts the rollback, so the second attempt must not take it for its baseline either.
+		older := problem.Item{Kind: problem.WebhookBehind, Subject: "webhook archive", SinceMs: time.Now().Add(-time.Hour).UnixMilli()}
+		var listedUntil time.Time
+		u.editReading = func(reading *gate.Reading) {
+			reading.Problems = append(reading.Problems, older)
+			if u.clusters[eu].runs.image == d.image {
+				listedUntil = time.Now().Add(3 * time.Minute)
+			}
+			if time.Now().Before(listedUntil) {
+				reading.Problems = append(reading.Problems, problem.Item{Kind: problem.WebhookBehind, Subject: "webhook shop"})
+			}
+		}
+
+		u.merge(d)
+		u.pass(time.Hour)
+
+		u.wantCommits("for wave 1", 2)
+		u.wantCommits("for wave 2", 0)
+	})
+}
+
 func TestUnreachableEarlierWaveHidesNoProblem(t *testing.T) {
 	need.Tier(t, need.Slow)
 	leaveAlone(t, func(u *unattended, d draft) {

@@ -50,7 +50,8 @@ func parseBaselines(text string) (byCluster map[string]*baseline) {
 // had reports whether a trouble is older than the change. Status lists some problems only minutes after their cause began.
 func (b *baseline) had(key string, found *trouble) bool {
 	hasOlderCause := found.causedAtMs != 0 && b.AtMs-found.causedAtMs >= minCauseAge.Milliseconds()
-	return slices.Contains(b.Problems, key) || hasOlderCause
+	wasListed := slices.ContainsFunc(b.Problems, func(older string) bool { return mayBeSame(older, key) })
+	return wasListed || hasOlderCause
 }
 
 // baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.
@@ -72,7 +73,7 @@ func (h *history) baselineMissing() string {
 	withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]
 	for _, key := range h.troubles.keys() {
 		switch found := h.troubles.byKey[key]; {
-		case !found.isOlder():
+		case found.caseOf == "" && !found.isOlder(): // cases that take turns would never let the wave begin
 			return "checking whether this is older than the change: " + found.text
 		case withdrawn != nil && !withdrawn.had(key, found):
 			return "checking whether this ends without the change: " + found.text

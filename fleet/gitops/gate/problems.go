@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
@@ -34,10 +35,13 @@ type Restarts struct {
 	RanFor time.Duration // before the last one
 }
 
-// A trouble is a problem that the cluster lists, or a part whose containers keep restarting.
+// A trouble is a kind of problem that the cluster lists, one case of such a kind, or a part whose containers keep restarting.
+//
+// A kind lasts even if its cases take turns. Its cases matter only if the kind is older than the change, which must not excuse a new one.
 type trouble struct {
 	persistence
 
+	caseOf   string // the key of its kind; empty: it is no case
 	text     string
 	patience time.Duration
 	since    time.Time
@@ -91,23 +95,15 @@ func (ts *troubles) add(now time.Time, elapsed time.Duration, reading Reading) {
 	}
 }
 
-// findListed returns the problems of a cluster's region and of the whole service. Pods get new names, so problems of the
-// same kind count as the same. It leaves out the symptoms, which the edges' samples have in more detail.
+// findListed returns the problems of a cluster's region and of the whole service, each as its kind and as a case.
+// It leaves out the symptoms, which the edges' samples have in more detail.
 func findListed(reading Reading) map[string]*trouble {
 	found := map[string]*trouble{}
 	causedAtMs := map[string]int64{}
-	for _, item := range reading.Problems {
-		if item.Symptom || item.Drill || item.Ended || item.Region != "" && item.Region != reading.Region {
-			continue
-		}
-
-		key := string(item.Kind)
-		if item.Region == "" {
-			key += " everywhere"
-		}
+	add := func(key, caseOf string, item problem.Item) {
 		if known := found[key]; known == nil || known.isSilence {
 			found[key] = &trouble{
-				text: fmt.Sprintf("status lists %s: %s", item.Kind, item), patience: problemPatience,
+				caseOf: caseOf, text: fmt.Sprintf("status lists %s: %s", item.Kind, item), patience: problemPatience,
 				isListed: true, isListedLate: isListedLate(item.Kind), isEverywhere: item.Region == "", isSilence: item.Unreachable(),
 			}
 		}
@@ -115,7 +111,31 @@ func findListed(reading Reading) map[string]*trouble {
 		causedAtMs[key] = earliestMs(causedAtMs[key], item.SinceMs)
 		found[key].causedAtMs = causedAtMs[key]
 	}
+
+	for _, item := range reading.Problems {
+		if item.Symptom || item.Drill || item.Ended || item.Region != "" && item.Region != reading.Region {
+			continue
+		}
+
+		kind := string(item.Kind)
+		if item.Region == "" {
+			kind += " everywhere"
+		}
+		add(kind, "", item)
+		add(kind+keySeparator+item.Owner()+keySeparator+item.Subject, kind, item)
+	}
 	return found
+}
+
+// keySeparator joins the key of a case, as in "filter-refused|edge|word list en".
+const keySeparator = "|"
+
+// mayBeSame reports whether two keys can mean the same trouble. Older releases name no subject, so a case without one stands for any.
+func mayBeSame(a, b string) bool {
+	covers := func(key, other string) bool {
+		return strings.HasSuffix(key, keySeparator) && strings.HasPrefix(other, key)
+	}
+	return a == b || covers(a, b) || covers(b, a)
 }
 
 // earliestMs returns the earlier of two times, of which 0 is unknown.
@@ -201,8 +221,14 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 		found := h.troubles.byKey[key]
 		wasThere := before.had(key, found)
 		mayHaveBeenThere := found.isListed && !before.Listed
+		isCase := found.caseOf != ""
 
 		switch {
+		case isCase && (wasThere || mayHaveBeenThere || !before.had(found.caseOf, h.troubles.byKey[found.caseOf])):
+			// Its kind speaks for it.
+		case isCase:
+			// The older problem may only have spread, so this is no proof against the change.
+			harms = append(harms, harm{text: found.text, lasting: found.lasted >= found.patience, isProblem: true, isSilence: found.isSilence, unproven: true})
 		case found.isEverywhere && (wasThere || mayHaveBeenThere):
 		case wasThere:
 			older = append(older, found.text)

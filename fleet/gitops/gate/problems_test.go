@@ -234,3 +234,56 @@ func TestSampleStandsForAllEdges(t *testing.T) {
 		t.Errorf("got the baseline %s, want %s", verdict.Before, want)
 	}
 }
+
+func TestOlderProblemExcusesOnlyItself(t *testing.T) {
+	backlog := func(subject string) problem.Item {
+		return problem.Item{Kind: problem.WebhookBehind, Subject: subject, SinceMs: 1}
+	}
+	inEU := func(kind problem.Kind, source, subject string) problem.Item {
+		return problem.Item{Kind: kind, Region: "eu", Source: source, Subject: subject}
+	}
+
+	for name, c := range map[string]struct {
+		older, next problem.Item
+		isNew       bool
+	}{
+		"another webhook":   {backlog("webhook shop"), backlog("webhook archive"), true},
+		"another word list": {inEU(problem.FilterRefused, "edge a", "word list en"), inEU(problem.FilterRefused, "edge b", "word list de"), true},
+		"another core node": {inEU(problem.DiskSlow, "core node eu-0", ""), inEU(problem.DiskSlow, "core node eu-1", ""), true},
+		"a longer name":     {inEU(problem.DiskSlow, "core node eu-1", ""), inEU(problem.DiskSlow, "core node eu-10", ""), true},
+		"another role":      {inEU(problem.CertificateExpires, "core node eu-0", ""), inEU(problem.CertificateExpires, "edge b", ""), true},
+
+		"the same webhook":             {backlog("webhook shop"), backlog("webhook shop"), false},
+		"the same on a new pod":        {inEU(problem.FilterRefused, "edge a", "word list en"), inEU(problem.FilterRefused, "edge b", "word list en"), false},
+		"the older release names none": {backlog(""), backlog("webhook shop"), false},
+		"a return to such a release":   {backlog("webhook shop"), backlog(""), false},
+		"load moves with the leaders": {
+			problem.Item{Kind: problem.CoreOverloaded, Source: "core node eu-0"}, problem.Item{Kind: problem.CoreOverloaded, Source: "core node us-0"}, false,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.soak = 0
+			w.eu.Problems = []problem.Item{c.older}
+			c.next.Cause = "the second one"
+			c.next.SinceMs = 0
+
+			w.move(func() {
+				w.eu.Replace()
+				w.eu.Problems = append(w.eu.Problems, c.next)
+			})
+
+			if !c.isNew {
+				w.want(6*time.Minute, "passed")
+				return
+			}
+			w.want(100*time.Second, "the second one")
+			if len(w.verdict.Broken) == 0 {
+				t.Errorf("got the verdict %+v, want a failure", w.verdict)
+			}
+			if !w.verdict.Unproven {
+				t.Error("the change is blamed, although the older problem may have spread")
+			}
+		})
+	}
+}

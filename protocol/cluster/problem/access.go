@@ -27,12 +27,12 @@ func (l *list) addAccessSettings(st *rpc.ClusterStatusResponse) {
 	edges := access.Edges(st)
 	for _, d := range disagreements(edges) {
 		if d.lasts(st.GetState()) {
-			l.add("", "", EdgesDiffer.Because("%s", d))
+			l.add("", "", EdgesDiffer.About(d.setting, "%s", d))
 		}
 	}
 
 	if text, age := uncompared(edges); age >= maxSlowChange {
-		l.add("", "", EdgesDiffer.Because("%s", text))
+		l.add("", "", EdgesDiffer.About("release", "%s", text))
 	}
 
 	lacking := map[string][]access.Edge{} // by setting
@@ -44,7 +44,7 @@ func (l *list) addAccessSettings(st *rpc.ClusterStatusResponse) {
 		}
 	}
 	for setting, edges := range lacking {
-		l.add("", "", PolicyNotEnforced.Because("the policy for %s needs %s, which is not set on %s", strings.Join(patterns[setting], ", "), setting, access.Names(edges)))
+		l.add("", "", PolicyNotEnforced.About(setting, "the policy for %s needs %s, which is not set on %s", strings.Join(patterns[setting], ", "), setting, access.Names(edges)))
 	}
 }
 

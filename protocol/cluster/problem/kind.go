@@ -71,6 +71,25 @@ func (k Kind) Because(format string, args ...any) *rpc.Problem {
 	return &rpc.Problem{Kind: string(k), Cause: fmt.Sprintf(format, args...)}
 }
 
+// About is Because for a kind that one process or cluster can have several times. subject tells those apart, and must stay the same
+// in later releases. It is public, so it must not name a user, a room or a client's address.
+func (k Kind) About(subject, format string, args ...any) *rpc.Problem {
+	found := k.Because(format, args...)
+	found.Subject = subject
+	return found
+}
+
+// OfCertificate returns the problems of one of a process's certificates: that it expires, and that its new files cannot be used.
+func OfCertificate(name string, expiryErr, filesErr error) (all []*rpc.Problem) {
+	if expiryErr != nil {
+		all = append(all, CertificateExpires.About(name+" certificate", "%v", expiryErr))
+	}
+	if filesErr != nil {
+		all = append(all, CertificateExpires.About(name+" certificate files", "%v", filesErr))
+	}
+	return all
+}
+
 // FromErrors returns a problem of this kind for each error that is not nil.
 func (k Kind) FromErrors(errs ...error) (all []*rpc.Problem) {
 	for _, err := range errs {

@@ -34,6 +34,7 @@ type Item struct {
 	Kind    Kind   `json:"kind" doc:"the name of its runbook"`
 	Region  string `json:"region,omitempty" doc:"absent: it affects the whole cluster"`
 	Source  string `json:"source,omitempty" doc:"the process that has it"`
+	Subject string `json:"subject,omitempty" doc:"what it is about, such as a webhook or a word list; absent: the source as a whole, or unknown"`
 	Cause   string `json:"cause"`
 	Runbook string `json:"runbook" doc:"URL of the page that says what to do"`
 	Symptom bool   `json:"symptom,omitempty" doc:"it is what users experience, and the other problems may explain it"`
@@ -48,6 +49,19 @@ func (e Item) String() string {
 		return e.Cause
 	}
 	return e.Source + ": " + e.Cause
+}
+
+// Owner is the Source without what changes while the problem stays. Together with the kind, the region and the subject, it
+// tells a problem from all others.
+func (e Item) Owner() string {
+	role, _, _ := strings.Cut(e.Source, " ")
+	switch {
+	case role == "edge", role == "federation": // their pods get new names
+		return role
+	case e.Kind == CoreOverloaded: // it moves with the leaders
+		return ""
+	}
+	return e.Source
 }
 
 // Unreachable reports whether the item only says that a core node or an edge does not respond.
@@ -138,9 +152,10 @@ func find(st *rpc.ClusterStatusResponse, now time.Time, describe symptomDescribe
 	})
 
 	// Several nodes may have the same report, or may have found the same problem at different times. The earliest time
-	// stays, unless a node does not know its own.
+	// stays, unless a node does not know its own. A process of an older release names no subject.
 	causes := slices.CompactFunc(l, func(a, b Item) bool {
 		a.SinceMs = b.SinceMs
+		a.Subject = b.Subject
 		return a == b
 	})
 	return slices.Insert(causes, 0, symptoms(experience.OfRegions(st), describe)...)
@@ -152,7 +167,7 @@ func (l *list) add(region, source string, problems ...*rpc.Problem) {
 	for _, p := range problems {
 		kind := Kind(p.GetKind())
 		*l = append(*l, Item{
-			Kind: kind, Region: region, Source: source, Cause: p.GetCause(), Runbook: kind.Runbook(),
+			Kind: kind, Region: region, Source: source, Subject: p.GetSubject(), Cause: p.GetCause(), Runbook: kind.Runbook(),
 			Ended: p.GetEnded(), SinceMs: p.GetSinceMs(),
 		})
 	}
@@ -213,7 +228,8 @@ func (l *list) addShards(st *rpc.ClusterStatusResponse, badLinks survey.Links) {
 	working, lost := splitByQuorum(st)
 	for _, s := range working {
 		if s.GetLeader() == "" {
-			l.add("", "", CoreHasNoLeader.Because("shard %s has no leader, so it accepts no writes", survey.ShardName(s.GetShard())))
+			shard := "shard " + survey.ShardName(s.GetShard())
+			l.add("", "", CoreHasNoLeader.About(shard, "%s has no leader, so it accepts no writes", shard))
 		}
 	}
 
@@ -251,7 +267,7 @@ func (l *list) addVotersNotFollowing(st *rpc.ClusterStatusResponse) {
 
 func (l *list) addEdges(st *rpc.ClusterStatusResponse) {
 	if len(st.GetState().GetEdges()) == 0 {
-		l.add("", "", ProcessesMissing.Because("no edge is attached to core, so no client can chat"))
+		l.add("", "", ProcessesMissing.About("edges", "no edge is attached to core, so no client can chat"))
 	}
 
 	silent := headroom.SilentEdges(st.GetState(), st.GetNodes())
@@ -269,7 +285,7 @@ func (l *list) addEdges(st *rpc.ClusterStatusResponse) {
 			if f.GetVersion() > 0 {
 				effect = fmt.Sprintf("so it still uses version %d", f.GetVersion())
 			}
-			l.add(e.GetRegion(), source, FilterRefused.Because("it cannot load the word list %s, %s: %s", f.GetName(), effect, f.GetProblem()))
+			l.add(e.GetRegion(), source, FilterRefused.About("word list "+f.GetName(), "it cannot load the word list %s, %s: %s", f.GetName(), effect, f.GetProblem()))
 		}
 	}
 }
@@ -315,6 +331,6 @@ func (l *list) addFederation(st *rpc.ClusterStatusResponse, now time.Time) {
 	}
 
 	if upLongEnough && len(st.GetState().GetWebhooks().GetWebhooks()) > 0 {
-		l.add("", "", ProcessesMissing.Because("webhooks need a federation process, but none reports: it is down, or not upgraded yet"))
+		l.add("", "", ProcessesMissing.About("federation", "webhooks need a federation process, but none reports: it is down, or not upgraded yet"))
 	}
 }

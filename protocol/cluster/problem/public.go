@@ -17,7 +17,7 @@ const (
 	ShareFor = 2 * time.Second
 
 	// With these limits, the size of a Page does not depend on the number of edges.
-	maxExamples    = 3    // items of one kind in one region
+	maxExamples    = 3    // items of one problem, which many edges may have
 	maxPublicCause = 1024 // bytes
 
 	// withheldCause replaces the cause of the kinds that are not in publicCauses.
@@ -43,13 +43,15 @@ type Page struct {
 	Problems []Item `json:"problems"` // never nil
 }
 
-// Public returns the problems that List returns, in the same order. It keeps only a few of each kind in each region,
+// Public returns the problems that List returns, in the same order. It keeps only a few items of each problem,
 // and names no users, rooms or clients' addresses.
 func Public(st *rpc.ClusterStatusResponse, now time.Time) Page {
 	// Readers may disregard a drill, a past event or a process that is being replaced, so those must not displace other items.
 	type group struct {
 		kind        Kind
 		region      string
+		owner       string
+		subject     string
 		drill       bool
 		unreachable bool
 		ended       bool
@@ -58,7 +60,7 @@ func Public(st *rpc.ClusterStatusResponse, now time.Time) Page {
 
 	page := Page{Problems: []Item{}}
 	for _, item := range find(st, now, ofPublicSymptom) { // List would add the largest sender
-		g := group{item.Kind, item.Region, item.Drill, item.Unreachable(), item.Ended}
+		g := group{item.Kind, item.Region, item.Owner(), item.Subject, item.Drill, item.Unreachable(), item.Ended}
 		counts[g]++
 		if counts[g] <= maxExamples {
 			item.Cause = publicCause(item)
@@ -93,7 +95,7 @@ func (p Page) Proto() *rpc.ProblemList {
 	listed := &rpc.ProblemList{}
 	for _, item := range p.Problems {
 		listed.Problems = append(listed.Problems, &rpc.ListedProblem{
-			Kind: string(item.Kind), Region: item.Region, Source: item.Source, Cause: item.Cause,
+			Kind: string(item.Kind), Region: item.Region, Source: item.Source, Subject: item.Subject, Cause: item.Cause,
 			Runbook: item.Runbook, Symptom: item.Symptom, Drill: item.Drill, Ended: item.Ended, SinceMs: item.SinceMs,
 		})
 	}
@@ -105,7 +107,7 @@ func PageOf(listed *rpc.ProblemList) Page {
 	page := Page{Problems: []Item{}}
 	for _, p := range listed.GetProblems() {
 		page.Problems = append(page.Problems, Item{
-			Kind: Kind(p.GetKind()), Region: p.GetRegion(), Source: p.GetSource(), Cause: p.GetCause(),
+			Kind: Kind(p.GetKind()), Region: p.GetRegion(), Source: p.GetSource(), Subject: p.GetSubject(), Cause: p.GetCause(),
 			Runbook: p.GetRunbook(), Symptom: p.GetSymptom(), Drill: p.GetDrill(), Ended: p.GetEnded(), SinceMs: p.GetSinceMs(),
 		})
 	}

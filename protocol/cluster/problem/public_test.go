@@ -76,8 +76,27 @@ func TestPublicDoesNotGrowWithTheEdges(t *testing.T) {
 	}
 }
 
+func TestPublicHasEverySubject(t *testing.T) {
+	st := cluster("a", 0)
+	report := &rpc.ProblemReport{Source: FederationSource + "f1", Region: "eu"}
+	want := []string{"webhook a", "webhook b", "webhook c", "webhook d"}
+	for _, subject := range want {
+		report.Problems = append(report.Problems, WebhookBehind.About(subject, "%s %s", subject, WebhookBacklog))
+	}
+	st.Nodes[0].KnownProblems.Reports = []*rpc.ProblemReport{report}
+
+	var got []string
+	for _, item := range Public(st, time.Time{}).Problems {
+		got = append(got, item.Subject)
+	}
+
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestPageSurvivesTheWire(t *testing.T) {
-	item := Item{Kind: ChatIsLate, Region: "eu", Source: "edge e", Cause: "late", Runbook: "url", Symptom: true, Drill: true, Ended: true, SinceMs: 1}
+	item := Item{Kind: ChatIsLate, Region: "eu", Source: "edge e", Subject: "shard 1", Cause: "late", Runbook: "url", Symptom: true, Drill: true, Ended: true, SinceMs: 1}
 	for field, value := range reflect.ValueOf(item).Fields() {
 		if value.IsZero() {
 			t.Fatalf("set %s in this test, and add it to rpc.ListedProblem", field.Name)

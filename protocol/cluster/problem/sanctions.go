@@ -21,9 +21,9 @@ func (l *list) addSanctions(state *rpc.ControlState, now time.Time) {
 		total, long := countSanctions(state, rank, now)
 		switch {
 		case 100*total >= nearlyFullPercent*withReserve:
-			l.add("", "", SanctionsNearlyFull.Because("%s have given %d sanctions for patterns of rooms; at %d, even short bans are refused", givers, total, withReserve))
+			l.add("", "", SanctionsNearlyFull.About(givers, "%s have given %d sanctions for patterns of rooms; at %d, even short bans are refused", givers, total, withReserve))
 		case 100*long >= nearlyFullPercent*rpc.MaxPatternSanctions:
-			l.add("", "", SanctionsNearlyFull.Because("%s have given %d of at most %d lasting sanctions for patterns of rooms", givers, long, rpc.MaxPatternSanctions))
+			l.add("", "", SanctionsNearlyFull.About(givers, "%s have given %d of at most %d lasting sanctions for patterns of rooms", givers, long, rpc.MaxPatternSanctions))
 		}
 	}
 }

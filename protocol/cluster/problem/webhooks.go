@@ -20,7 +20,7 @@ const (
 )
 
 // NoWebhookSecret returns the problem of a federation process that cannot sign deliveries.
-func NoWebhookSecret() *rpc.Problem { return WebhookBehind.Because(noWebhookSecret) }
+func NoWebhookSecret() *rpc.Problem { return WebhookBehind.About("webhooks.secret", noWebhookSecret) }
 
 // confirmMissingSecrets keeps the reports of NoWebhookSecret only if no process delivers. One that has the secret
 // takes over all queues.
@@ -43,7 +43,7 @@ func (l *list) confirmMissingSecrets(st *rpc.ClusterStatusResponse) {
 func (l *list) addGoneWebhooks(state *rpc.ControlState) {
 	for _, webhook := range state.GetWebhooks().GetWebhooks() {
 		if webhook.GetOff() == WebhookGone {
-			l.add("", "", WebhookBehind.Because(
+			l.add("", "", WebhookBehind.About("paused webhook "+webhook.GetName(),
 				"webhook %s is paused, because its receiver answered 410 Gone; resume it with barrage webhook set %[1]s, or remove it", webhook.GetName()))
 		}
 	}

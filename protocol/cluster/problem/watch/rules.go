@@ -1,12 +1,12 @@
 package watch
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/cluster/survey"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A Rule is the counterpart of an alert for one process. It looks at the last minute only, so a problem appears and
@@ -24,8 +24,8 @@ type Rule struct {
 	when       func(m []series) bool // the condition; m[i] is the series of Metrics[i]
 }
 
-// causes returns a text for each value of the label r.by for which the condition is true, with the cause's age if the metric has it.
-func (r Rule) causes(w window) map[string]time.Duration {
+// matches returns the values of the label r.by for which the condition is true, with the cause's age if the metric has it.
+func (r Rule) matches(w window) map[string]time.Duration {
 	first := series{window: w, name: r.Metrics[0]}
 	var groups []string
 	for _, m := range first.metricsIn(first.newest()) {
@@ -49,21 +49,21 @@ func (r Rule) causes(w window) map[string]time.Duration {
 		if r.isAge {
 			age = time.Duration(all[0].peak() * float64(time.Second))
 		}
-		ageOf[r.causeIn(group)] = age
+		ageOf[group] = age
 	}
 	return ageOf
 }
 
-// causeIn returns the problem's text for a value of the label r.by.
-func (r Rule) causeIn(group string) string {
-	switch {
-	case r.by == "":
-		return r.cause
-	case r.by == "shard" && group == "0":
-		return fmt.Sprintf(r.cause, survey.ShardName(0))
-	default:
-		return fmt.Sprintf(r.cause, group)
+// problemIn returns the problem for a value of the label r.by.
+func (r Rule) problemIn(group string) *rpc.Problem {
+	if r.by == "" {
+		return r.Kind.Because("%s", r.cause)
 	}
+
+	if r.by == "shard" && group == "0" {
+		group = survey.ShardName(0)
+	}
+	return r.Kind.About(r.by+" "+group, r.cause, group)
 }
 
 // IsReportedLate reports whether a process may report a problem of this kind only long after its cause began.

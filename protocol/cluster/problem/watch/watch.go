@@ -41,8 +41,8 @@ type Monitor struct {
 }
 
 type finding struct {
-	rule  int // index in Rules
-	cause string
+	rule  int    // index in Rules
+	group string // a value of the rule's label
 }
 
 // A period is the latest time in which a condition was true without a break.
@@ -122,8 +122,8 @@ func (m *Monitor) evaluate(now time.Time) {
 	m.samples = append(m.samples, sample{now, families})
 
 	for i, r := range Rules {
-		for cause, age := range r.causes(m.samples) {
-			f := finding{i, cause}
+		for group, age := range r.matches(m.samples) {
+			f := finding{i, group}
 			p, known := m.found[f]
 			if !known || p.last.Before(m.evaluatedAt) {
 				p.first = now
@@ -144,7 +144,7 @@ func (m *Monitor) evaluate(now time.Time) {
 		case now.Sub(p.last) > r.keep:
 			delete(m.found, f)
 		case now.Sub(p.first) >= r.pendingFor:
-			reported := r.Kind.Because("%s", f.cause)
+			reported := r.problemIn(f.group)
 			reported.Ended = p.last.Before(now)
 			reported.SinceMs = p.causedAt.UnixMilli()
 			current = append(current, reported)
@@ -173,7 +173,7 @@ func (m *Monitor) Problems(others ...*rpc.Problem) []*rpc.Problem {
 		if len(cause) > maxCause {
 			cause = cause[:maxCause] + "..."
 		}
-		all[i] = &rpc.Problem{Kind: p.GetKind(), Cause: strings.ToValidUTF8(cause, "?"), Ended: p.GetEnded(), SinceMs: p.GetSinceMs()}
+		all[i] = &rpc.Problem{Kind: p.GetKind(), Subject: p.GetSubject(), Cause: strings.ToValidUTF8(cause, "?"), Ended: p.GetEnded(), SinceMs: p.GetSinceMs()}
 	}
 	return all
 }

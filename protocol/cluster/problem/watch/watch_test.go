@@ -135,3 +135,15 @@ func TestProblemSaysWhenItsCauseBegan(t *testing.T) {
 		})
 	}
 }
+
+func TestLabelBecomesTheSubject(t *testing.T) {
+	m := New(prometheus.NewRegistry())
+	behind := promauto.With(m).NewGaugeVec(prometheus.GaugeOpts{Name: "barrage_webhook_behind_seconds"}, []string{"webhook"})
+	behind.WithLabelValues("shop").Set(time.Hour.Seconds())
+
+	m.evaluate(time.Now())
+
+	if got := m.Problems(); len(got) != 1 || got[0].GetSubject() != "webhook shop" {
+		t.Errorf("got %v, want one problem about webhook shop", got)
+	}
+}
