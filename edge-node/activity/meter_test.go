@@ -49,11 +49,13 @@ func TestEdgeWithoutUsersShowsWhomItHasRefused(t *testing.T) {
 		"a wrong key": {wrongKey, 30 * time.Minute, experience.Census{Tried: 4, Failed: 4, Refusal: "token signature"}},
 		"a wrong audience": {
 			func(meter *Meter) { refuseFour(meter, protocol.CloseUnauthenticated, "audience", true) },
-			30 * time.Minute, experience.Census{Tried: 4, Failed: 4, Refusal: "token audience"},
+			30 * time.Minute,
+			experience.Census{Tried: 4, Failed: 4, Refusal: "token audience"},
 		},
 		"a wrong origin": {
 			func(meter *Meter) { meter.HandshakeRefused(addressOf(1), "origin") },
-			30 * time.Minute, experience.Census{Tried: 1, Failed: 1, Refusal: "origin"},
+			30 * time.Minute,
+			experience.Census{Tried: 1, Failed: 1, Refusal: "origin"},
 		},
 
 		"long ago":       {story: wrongKey, after: 61 * time.Minute},
