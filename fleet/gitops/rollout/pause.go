@@ -13,8 +13,8 @@ import (
 const pausedFile = "fleet/paused"
 
 // pauseName matches the names that mean the same as pausedFile. People type it from memory, and editors add an extension.
-// Another extension may mean something else, as in pause.sh or paused.off.
-var pauseName = regexp.MustCompile(`(?i)^paused?(\.txt|\.md)?$`)
+// Other names may mean something else: a script pause, a manual pause.md, or paused.off.
+var pauseName = regexp.MustCompile(`(?i)^paused(\.txt|\.md)?$`)
 
 // Paused returns why rollouts are paused; empty if they are not. They are also paused
 // if the file exists but cannot be read.

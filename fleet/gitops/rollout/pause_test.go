@@ -7,7 +7,7 @@ import (
 )
 
 func TestOtherSpellingsPause(t *testing.T) {
-	for _, name := range []string{"paused.txt", "PAUSED", "pause", "paused.md", "Pause.TXT", "paused/.keep", "PAUSE/why.txt"} {
+	for _, name := range []string{"paused.txt", "PAUSED", "paused.md", "Paused.TXT", "paused/.keep", "PAUSED/why.txt"} {
 		t.Run(name, func(t *testing.T) {
 			url := remote(t)
 			byHand(t, url, "fleet/"+name, "a match is on", "")
@@ -45,7 +45,7 @@ func TestResumeEndsEveryPause(t *testing.T) {
 
 func TestOwnFilesDoNotPause(t *testing.T) {
 	url := remote(t)
-	for _, name := range []string{"README.md", "pause.sh", "paused.off", "how-to-pause.md", "notes/paused"} {
+	for _, name := range []string{"README.md", "pause", "pause.md", "pause.sh", "paused.off", "how-to-pause.md", "notes/paused"} {
 		byHand(t, url, "fleet/"+name, "ours", "")
 	}
 	r := clone(t, url, "")
