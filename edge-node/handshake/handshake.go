@@ -130,10 +130,10 @@ type terms struct {
 
 func (g *Gate) tcpTerms() terms { return terms{cost: tlsCost, timeout: g.maxWait} }
 
-// admit waits for a scheduler slot, and reports whether the handshake is still worth its cost. age is how long the
-// client has already waited, which counts towards the timeout. gone reports whether the client has disconnected; it is
+// admit waits for a scheduler slot. If the handshake is still worth its cost, it calls begin and returns its result. age is how
+// long the client has already waited, which counts towards the timeout. gone reports whether the client has disconnected; it is
 // checked after each of the two waits.
-func (g *Gate) admit(ctx context.Context, t terms, age time.Duration, gone func() bool) bool {
+func (g *Gate) admit(ctx context.Context, t terms, age time.Duration, gone, begin func() bool) bool {
 	arrivedAt := time.Now().Add(-age)
 	wait, cancel := context.WithTimeout(ctx, t.timeout-age)
 	defer cancel()
@@ -141,7 +141,9 @@ func (g *Gate) admit(ctx context.Context, t terms, age time.Duration, gone func(
 	admitted := false
 	if wait.Err() == nil && g.queue.acquire(wait, t.screened) {
 		admitted = !gone() && g.opts.Scheduler.Admit(wait, g.opts.Class, t.cost) == nil
-		g.queue.release(admitted)
+
+		// begin may have to wait for the server. If others got their slots meanwhile, all of them would begin at once.
+		defer g.queue.release(admitted)
 	}
 
 	dropped := !admitted || gone()
@@ -155,7 +157,7 @@ func (g *Gate) admit(ctx context.Context, t terms, age time.Duration, gone func(
 	if dropped {
 		g.shed(overload.CPU)
 	}
-	return !dropped
+	return !dropped && begin()
 }
 
 // TurnsAway reports whether a client's connection must be closed because the edge is full, and counts it. A full edge

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -111,6 +112,30 @@ func TestPartialHelloTakesNoSlot(t *testing.T) {
 	}
 }
 
+// The work of a handshake begins only after Accept. If slots were given out meanwhile, all that work would begin at once.
+func TestNoSlotsAreGivenWhileTheServerDoesNotAccept(t *testing.T) {
+	f := start(t, 1000, time.Hour)
+	close(f.slots)
+
+	// The fixture stops calling Accept when its channel is full, and it holds one more connection.
+	accepted := cap(f.accepted) + 1
+	scheduled := scheduledPerCPU * runtime.GOMAXPROCS(0)
+	const surplus = 5
+	for range accepted + scheduled + surplus {
+		f.dial(t, hello)
+	}
+
+	await.True(t, "the surplus waits in the gate", func() bool {
+		f.gate.queue.mu.Lock()
+		defer f.gate.queue.mu.Unlock()
+		return f.gate.queue.waiters.Len() == surplus && int(f.waiting.Load()) == accepted+scheduled
+	})
+
+	for range accepted + scheduled + surplus {
+		_ = (<-f.accepted).Close()
+	}
+}
+
 func TestClosedClientIsShed(t *testing.T) {
 	f := start(t, 10, time.Hour)
 	nc := f.dial(t, hello)
@@ -138,15 +163,18 @@ func TestFullGateClosesTheOldest(t *testing.T) {
 }
 
 func TestOnlyWaitingInVainIsStarvation(t *testing.T) {
+	yes := func() bool { return true }
+	no := func() bool { return false }
+
 	for name, tc := range map[string]struct {
 		arrive  func(context.Context, *Gate)
 		starved int32
 	}{
-		"no slot in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, func() bool { return false }) }, 1},
+		"no slot in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, no, yes) }, 1},
 		"gave up waiting": {func(ctx context.Context, g *Gate) {
-			g.admit(ctx, g.tcpTerms(), time.Second, func() bool { return true })
+			g.admit(ctx, g.tcpTerms(), time.Second, yes, yes)
 		}, 1},
-		"a scanner": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, func() bool { return true }) }, 0},
+		"a scanner": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, yes, yes) }, 0},
 		"idle sockets": {func(ctx context.Context, g *Gate) {
 			g.reserve(ctx, tcpBytes)
 			time.Sleep(time.Second)

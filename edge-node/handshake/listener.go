@@ -76,8 +76,10 @@ func (l *listener) acceptAll(ctx context.Context) {
 		l.running.Go(func() {
 			defer release()
 			gone := func() bool { return peerClosed(nc) }
-			admitted := l.awaitHello(ctx, nc) && gate.admit(ctx, gate.tcpTerms(), helloAge(nc), gone) && (l.canIdentify() || !gate.TurnsAway())
-			if !admitted || !l.offer(accepted{conn: nc}) {
+			handOver := func() bool { return (l.canIdentify() || !gate.TurnsAway()) && l.offer(accepted{conn: nc}) }
+
+			handedOver := l.awaitHello(ctx, nc) && gate.admit(ctx, gate.tcpTerms(), helloAge(nc), gone, handOver)
+			if !handedOver {
 				_ = nc.Close()
 			}
 		})

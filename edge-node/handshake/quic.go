@@ -50,7 +50,9 @@ func (g *Gate) admitQUIC(ctx context.Context) bool {
 	defer release()
 
 	// quic-go reads no packets of this connection meanwhile, so a close is not seen.
-	return g.admit(ctx, terms{cost: quicCost, timeout: quicTimeout, screened: true}, 0, func() bool { return false })
+	gone := func() bool { return false }
+	begin := func() bool { return true }
+	return g.admit(ctx, terms{cost: quicCost, timeout: quicTimeout, screened: true}, 0, gone, begin)
 }
 
 // A Screen refuses the QUIC connections that its Gate could not serve in time, so that their clients use another
