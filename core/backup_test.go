@@ -165,8 +165,12 @@ func TestBackupCountsOnlyWhenStored(t *testing.T) {
 		t.Errorf("a backup of everything is recorded at %v", at)
 	}
 
-	recipient, identity := newAgeKey(t)
-	output := offline(t, c.backupOf(n, "--out-from", writeFile(t, dir, "url", store+"/live/?sig=secret\n"), "--encrypt-to", recipient)...)
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
+	if err != nil {
+		t.Fatal(err)
+	}
+	identity := writeFile(t, dir, "key.txt", "# a comment\r\n"+key.String()+"\r\n")
+	output := offline(t, c.backupOf(n, "--out-from", writeFile(t, dir, "url", store+"/live/?sig=secret\n"), "--encrypt-to", key.Recipient().String())...)
 	object, _, _ := strings.Cut(strings.TrimPrefix(output, "saved and checked "), ": ")
 	refuses(t, "--identity", "inspect", object+"?sig=secret")
 	offline(t, "inspect", object+"?sig=secret", "--identity", identity)
@@ -178,40 +182,6 @@ func TestBackupCountsOnlyWhenStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	offline(t, "inspect", writeFile(t, dir, "piped", piped.String()))
-}
-
-// An operator replaces the key, takes a full backup with the new one, and destroys the old one.
-func TestRestoreNeedsNoKeyOfSupersededSettings(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1)
-	folder := t.TempDir() + "/"
-	oldRecipient, _ := newAgeKey(t)
-	recipient, identity := newAgeKey(t)
-	restoreArgs := func() []string {
-		return []string{"restore", "--from", folder, "--identity", identity, "--data", filepath.Join(t.TempDir(), "new"), "--advertise", "127.0.0.1:1", "--yes"}
-	}
-
-	offline(t, c.backupOf(c.nodes[0], "--out", folder, "--only", "settings", "--encrypt-to", oldRecipient)...)
-	offline(t, c.backupOf(c.nodes[0], "--out", folder, "--encrypt-to", recipient)...)
-
-	if output := offline(t, restoreArgs()...); !strings.Contains(output, "no key in --identity fits") {
-		t.Errorf("the restore has left out a backup without a warning:\n%s", output)
-	}
-	refuses(t, "no key in --identity fits", "inspect", folder, "--identity", identity)
-
-	// Newer settings may have a ban that the full backup lacks, so the restore cannot do without them.
-	offline(t, c.backupOf(c.nodes[0], "--out", folder, "--only", "settings", "--encrypt-to", oldRecipient)...)
-	refuses(t, "no key in --identity fits", restoreArgs()...)
-}
-
-// newAgeKey returns a public key, and the path of a file with its secret key.
-func newAgeKey(t *testing.T) (recipient, identityFile string) {
-	t.Helper()
-	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key.Recipient().String(), writeFile(t, t.TempDir(), "key.txt", "# a comment\r\n"+key.String()+"\r\n")
 }
 
 func TestBackupBelowLevelWritesNothingNew(t *testing.T) {

@@ -72,7 +72,6 @@ func inspect(ctx context.Context, c *cli.Call, o *inspectOptions) error {
 		if err != nil {
 			return err
 		}
-		sources.NeedAll = true
 
 		var errs []error
 		for _, name := range c.Args {

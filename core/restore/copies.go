@@ -122,26 +122,6 @@ func (all *Sources) CheckCopy(cluster string, trail auditlog.Trail) (warnings []
 	return warnings, nil
 }
 
-// supersededSettings reports whether a file is a backup of the settings that one of the sources continues. Its mark
-// shows that, so the file itself may be unreadable.
-func supersededSettings(file location.File, sources []*Source) bool {
-	if !file.Listed || file.Listing == nil {
-		return false
-	}
-
-	for _, s := range sources {
-		for _, e := range file.Listing.Backups(s.Cluster) {
-			if e.Name == baseName(file.Name) && e.Content == backup.Settings && len(e.Marks) > 0 && s.trail().Includes(e.Marks[0].Point) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// baseName returns the name that a backup has in its folder, bucket or archive.
-func baseName(name string) string { return path.Base(filepath.ToSlash(name)) }
-
 // A copyFinder adds the backups of other copies of one cluster. The newest names in a location hide those.
 type copyFinder struct {
 	all     *Sources
@@ -246,7 +226,7 @@ func (f copyFinder) place(ctx context.Context) (backups []placedBackup) {
 // sourceOf returns the source that was read from a file of the location, or nil.
 func (f copyFinder) sourceOf(name string) *Source {
 	for _, s := range f.added() {
-		if baseName(s.Name) == name {
+		if path.Base(filepath.ToSlash(s.Name)) == name {
 			return s
 		}
 	}

@@ -92,7 +92,6 @@ type Sources struct {
 	Identities location.Identities
 	Network    *outbound.Network // for buckets and URLs; may be nil
 	Log        *slog.Logger
-	NeedAll    bool // Add fails even for a backup that a restore can do without
 
 	List []*Source
 	open []io.Closer
@@ -115,24 +114,16 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 	}
 
 	first := len(all.List)
-	errs := make([]error, len(files))
-	for i, file := range files {
-		errs[i] = all.addBackup(ctx, file)
-	}
-	added := all.List[first:]
-
-	for i, file := range files {
-		switch err := errs[i]; {
-		case err == nil:
-		case !all.NeedAll && supersededSettings(file, added):
-			all.Log.Warn("a backup of the settings cannot be read, and is left out, because a newer backup has them too", "file", file.Name, "error", err)
-		case len(files) > 1: // it may be another cluster's, with another key
+	for _, file := range files {
+		err := all.addBackup(ctx, file)
+		if err != nil && len(files) > 1 { // it may be another cluster's, with another key
 			return fmt.Errorf("%s: %w\nTo do without this backup, name the files that you want, separated by commas", file.Name, err)
-		default:
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", file.Name, err)
 		}
 	}
-	return all.addCopies(ctx, added)
+	return all.addCopies(ctx, all.List[first:])
 }
 
 // Erasures returns the erasures that any of the sources has recorded, each once.
