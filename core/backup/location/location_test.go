@@ -152,6 +152,33 @@ func TestPipeCarriesSeveralBackupsAsArchive(t *testing.T) {
 	}
 }
 
+func TestArchiveOfAFolderKeepsItsMarksAndNotices(t *testing.T) {
+	const cluster = "3JY5GODH"
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	err := w.AddFS(fstest.MapFS{
+		"backups/.barrage-all-20260501T020000Z-3JY5GODH.1207-5f0c2a9be1d4c377-QX4T7BNM2K-43200.mark": {},
+		"backups/barrage-all-20260501T020000Z-3JY5GODH.backup":                                       {Data: []byte(backup.Magic)},
+		"backups/barrage-fork-3JY5GODH-1207-0000000000000001.txt":                                    {Data: []byte("another copy")},
+	})
+	if err = errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	files, err := location.Find(t.Context(), location.Pipe, &archive, t.TempDir(), nil)
+	if err != nil || len(files) != 1 {
+		t.Fatalf("got the files %v and the error %v, want only the backup", files, err)
+	}
+
+	listing := files[0].Listing
+	if backups := listing.Backups(cluster); len(backups) != 1 || len(backups[0].Marks) != 1 {
+		t.Errorf("got the backups %v, want one with its mark", backups)
+	}
+	if notices := listing.Notices(cluster); len(notices) != 1 {
+		t.Errorf("got the notices %v, want one", notices)
+	}
+}
+
 func TestReadableBackupDoesNotFollowAnEncryptedOne(t *testing.T) {
 	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most operators have
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"strings"
 
 	"github.com/barrage-im/barrage/core/backup"
@@ -97,13 +98,17 @@ func spool(name string, from io.Reader, scratch string) (files []File, _ error) 
 
 	archive := tar.NewReader(r)
 	listings := map[string]*Listing{} // by their summaries, so that the files of one location share theirs
+	var marksAndNotices []string      // an archive of a whole folder has them as files
 	for {
 		h, err := archive.Next()
 		switch {
 		case errors.Is(err, io.EOF) && len(files) > 0:
+			listTogether(files, marksAndNotices)
 			return files, nil
 		case err != nil:
 			return nil, fmt.Errorf("%s has neither a backup nor a whole tar archive of backups", name)
+		case markName.MatchString(path.Base(h.Name)), noticeName.MatchString(path.Base(h.Name)):
+			marksAndNotices = append(marksAndNotices, path.Base(h.Name))
 		case h.Typeflag == tar.TypeReg:
 			// The name will be printed, so its control characters are escaped.
 			file := File{Name: strings.Trim(fmt.Sprintf("%q", h.Name), `"`), Listed: h.PAXRecords[NamedRecord] == ""}
@@ -117,6 +122,19 @@ func spool(name string, from io.Reader, scratch string) (files []File, _ error) 
 				return nil, err
 			}
 		}
+	}
+}
+
+// listTogether gives the backups of an archive the listing that their folder had, so that a restore notices a clone.
+func listTogether(files []File, marksAndNotices []string) {
+	if len(marksAndNotices) == 0 {
+		return
+	}
+
+	listing := &Listing{names: marksAndNotices}
+	for i, file := range files {
+		listing.names = append(listing.names, path.Base(file.Name))
+		files[i].Listing = listing
 	}
 }
 
