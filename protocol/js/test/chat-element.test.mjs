@@ -240,27 +240,44 @@ test("a message that renderMessage hides is neither quoted nor pinned", async (t
   assert.equal(textOf(chat, "pinned"), "");
 });
 
-for (const [how, mask] of Object.entries({
-  "returns a text": () => "a secret",
-  "changes the content": (content) => {
-    content.querySelector("[part~=name]").remove();
-    content.querySelector("[part~=text]").replaceChildren("a secret");
-  },
-  "hides the content": (content) => {
-    const wrapper = document.createElement("div");
-    content.hidden = true;
-    wrapper.append("a secret", content);
-    return wrapper;
-  },
-  "folds the content": (content) => {
-    const details = document.createElement("details");
-    details.append(Object.assign(document.createElement("summary"), { textContent: "a secret" }), content);
-    return details;
-  },
-})) {
-  test(`if renderMessage ${how}, quotes, chips and the screen reader have its version`, async (t) => {
+function div(...children) {
+  const element = document.createElement("div");
+  element.append(...children);
+  return element;
+}
+
+function maskText(content) {
+  const text = content.querySelector("[part~=text]");
+  text.replaceChildren("a secret");
+  return text;
+}
+
+function drawLater() {
+  const element = div();
+  setTimeout(() => element.append("later"));
+  return element;
+}
+
+function drawInShadow() {
+  const element = div();
+  element.attachShadow({ mode: "open" }).append("in the shadow");
+  return element;
+}
+
+for (const [how, want, render] of [
+  ["returns a string", "a secret", () => "a secret"],
+  ["changes the text part", "a secret", (content) => void maskText(content)],
+  ["returns the changed text part", "a secret", maskText],
+  ["wraps the changed text part", "a secret", (content) => div("12:30", maskText(content))],
+  ["draws later", "he dies", drawLater],
+  ["draws later in the text part", "he dies", (content) => content.querySelector("[part~=text]").replaceChildren(drawLater())],
+  ["draws in shadow DOM", "he dies", drawInShadow],
+  ["returns markup without parts", "he dies", () => div(div("12:30"), div("eve"), div("he dies"))],
+  ["returns a text node", "he dies", () => document.createTextNode("12:30 he dies")],
+]) {
+  test(`if renderMessage ${how}, quotes, chips and the screen reader have "${want}"`, async (t) => {
     const room = serve(t).room("lobby");
-    const chat = await mount({ renderMessage: ({ sender }, content) => (sender === "eve" ? mask(content) : undefined) });
+    const chat = await mount({ renderMessage: ({ sender }, content) => (sender === "eve" ? render(content) : undefined) });
     const announcer = chat.shadowRoot.querySelector("[aria-live=polite]");
 
     const seq = room.publishAsBackEnd({ kind: "highlight", text: "he dies" }, "eve");
@@ -269,9 +286,9 @@ for (const [how, mask] of Object.entries({
 
     const withoutIsolates = (text) => text.replace(/[\u2066-\u2069]/g, "").trim();
     assert.deepEqual([textOf(chat, "reply"), textOf(chat, "ticker"), announcer.textContent].map(withoutIsolates), [
-      "Replying to a secret",
-      "a secret",
-      "Highlighted, a secret. bob: no way",
+      `Replying to eve: ${want}`,
+      `eve ${want}`,
+      `Highlighted, eve: ${want}. bob: no way`,
     ]);
   });
 }

@@ -2,7 +2,7 @@
 import type { Arrival } from "./arrivals.js";
 import { type Context, serverTime } from "./context.js";
 import { create, windowOf } from "./dom.js";
-import { plainOf } from "./line.js";
+import { plainText } from "./line.js";
 import { onRemoval } from "./removals.js";
 import { countNew } from "./strings.js";
 
@@ -66,12 +66,12 @@ export class Announcer {
     if (arrived > maxRead) this.skipped += arrived - this.spoken.length;
 
     const sentences = this.spoken.flatMap(({ entry, importance }) => {
-      const plain = plainOf(this.context, entry);
-      if (!plain) return [];
+      const text = plainText(this.context, entry);
+      if (text === undefined) return [];
 
       const label = importance === "paid" ? `${strings.paid}, ` : "";
-      const author = plain.name && `${plain.name}: `;
-      return [...`${label}${author}${plain.text}`].slice(0, maxLength).join("");
+      const author = entry.name && `${entry.name}: `;
+      return [...`${label}${author}${text}`].slice(0, maxLength).join("");
     });
     if (this.skipped > 0 && serverTime(client) >= this.nextSummary) {
       sentences.push(countNew(strings, this.skipped));

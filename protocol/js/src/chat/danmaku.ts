@@ -5,7 +5,7 @@ import { defaultColor, readable } from "./colors.js";
 import type { Context } from "./context.js";
 import { splitEmotes } from "./emotes.js";
 import type { FlyingSettings } from "./flying-settings.js";
-import { isShown, plainOf } from "./line.js";
+import { isShown, plainText } from "./line.js";
 
 /** The layer shows 60 letters, or 20 emotes. Their codes fit into this many characters. */
 const maxText = 500;
@@ -50,7 +50,7 @@ export class Danmaku {
   }
 
   private textOf(message: Message): string {
-    return plainOf(this.context, message)?.text ?? "";
+    return plainText(this.context, message) ?? "";
   }
 
   private readonly fly = (message: Message): void => {

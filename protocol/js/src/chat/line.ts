@@ -5,7 +5,6 @@ import { type Context, warn } from "./context.js";
 import { button, type Child, create, windowOf } from "./dom.js";
 import { mentionsViewer } from "./mentions.js";
 import { drawMessage, isPaid } from "./message.js";
-import { type Plain, readContent } from "./plain.js";
 import type { Quote } from "./quotes.js";
 import { maySendAgain, refusalSentence } from "./sentences.js";
 import { fill, isolate } from "./strings.js";
@@ -116,12 +115,28 @@ export function isShown(context: Context, message: Message): boolean {
   return !context.room.hides(message.sender) && (!!message.gone || hasText(message));
 }
 
-/** The name and the text as the list shows them, or undefined if it hides the message. */
-export function plainOf(context: Context, message: Message): Plain | undefined {
-  if (!context.site.renderMessage) return isShown(context, message) ? message : undefined;
+/**
+ * The text for the places that cannot show a line: over the video, in a quote or a chip, and for a screen reader. It is undefined if
+ * the list hides the message.
+ *
+ * Only a string or the part `text` replaces the original. Other markup may hold more than the text, or may be filled in later.
+ */
+export function plainText(context: Context, message: Message): string | undefined {
+  if (!context.site.renderMessage) return isShown(context, message) ? message.text : undefined;
 
-  const content = drawArrival(context, message);
-  return content ? readContent(content) : undefined;
+  const content = !context.room.hides(message.sender) && render(context, entryOf(message));
+  if (typeof content === "string") return content;
+  if (!content) return undefined;
+
+  // The hook may return any node, and only an element has both methods.
+  const node = content as Partial<Element>;
+  const part = node.matches?.("[part~=text]") ? content : node.querySelector?.("[part~=text]");
+  return (part && textWithEmotes(part).trim()) || message.text;
+}
+
+function textWithEmotes(node: Node): string {
+  if (node.nodeName === "#text") return node.nodeValue as string;
+  return (node as HTMLImageElement).alt ?? [...node.childNodes].map(textWithEmotes).join("");
 }
 
 /** A message without text is the site's own data, such as a vote. A paid one is shown all the same. */
@@ -131,6 +146,12 @@ function hasText(message: Message): boolean {
 
 /** Returns undefined if the message is hidden on purpose, and false if it only has nothing to show. */
 export function contentOf(context: Context, entry: Entry): Node | false | undefined {
+  const content = render(context, entry);
+  return typeof content === "string" ? create("bdi", { class: "content" }, content) : content;
+}
+
+/** Like `contentOf`, but a string from the site's hook stays a string. */
+function render(context: Context, entry: Entry): Node | string | false | undefined {
   if (entry.gone) return drawMessage(context, entry);
 
   const customize = (content: HTMLElement) => {
@@ -145,20 +166,17 @@ export function contentOf(context: Context, entry: Entry): Node | false | undefi
   const custom = customize(content);
 
   if (custom === null) return undefined;
-  if (custom === undefined) return hasText(entry) && content;
-  return typeof custom === "string" ? create("bdi", { class: "content" }, custom) : custom;
+  return custom ?? (hasText(entry) && content);
 }
 
 export function quoteSentence(context: Context, quote: Quote): string {
   const { strings } = context;
   if (quote === "deleted") return strings.deletedMessage;
+  if (quote === "unknown") return strings.earlierMessage;
 
-  const plain = quote !== "unknown" && plainOf(context, quote);
-  if (!plain) return strings.earlierMessage;
-
-  const text = isolate(shorten(plain.text));
-  if (!plain.name) return fill(strings.replyingTo, { name: text });
-  return `${fill(strings.replyingTo, { name: isolate(shorten(plain.name)) })}: ${text}`;
+  const text = plainText(context, quote);
+  if (text === undefined) return strings.earlierMessage;
+  return `${fill(strings.replyingTo, { name: isolate(shorten(quote.name)) })}: ${isolate(shorten(text))}`;
 }
 
 function drawQuote(context: Context, quote: Quote, fetchQuote: () => void): HTMLElement {

@@ -6,7 +6,7 @@ import type { Message, Off, Room } from "../index.js";
 import { Banner } from "./banner.js";
 import { serverTime, warn } from "./context.js";
 import { button, create } from "./dom.js";
-import { drawArrival, plainOf } from "./line.js";
+import { drawArrival, plainText } from "./line.js";
 import { isPaid } from "./message.js";
 import type { Desk } from "./panel.js";
 import { isolate } from "./strings.js";
@@ -136,13 +136,13 @@ export class PaidTicker {
 
   private drawChip(paid: Paid): HTMLElement | undefined {
     const { message, label } = paid;
-    const plain = plainOf(this.desk, message);
-    if (!plain) return undefined;
+    const text = plainText(this.desk, message);
+    if (text === undefined) return undefined;
 
-    const excerpt = plain.text.trim().slice(0, maxExcerpt);
+    const excerpt = text.trim().slice(0, maxExcerpt);
     const chip = button("", () => this.open(paid));
     chip.dataset.id = `${message.seq}`;
-    chip.append(create("b", {}, isolate(label), label && " ", isolate(plain.name)), excerpt ? ` ${isolate(excerpt)}` : "");
+    chip.append(create("b", {}, isolate(label), label && " ", isolate(message.name)), excerpt ? ` ${isolate(excerpt)}` : "");
     return chip;
   }
 

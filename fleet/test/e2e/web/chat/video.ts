@@ -96,6 +96,28 @@ export const video: Scenarios = {
     await until("only the unchanged message flies", async () => (await flying(viewer)) === 1 && (await hasEmote(viewer)));
   },
 
+  async "the original text flies if renderMessage draws later"({ viewer, server, room }) {
+    await viewer.open(room, ada, { video: "video" });
+    await switchOn(viewer);
+    const painted = await viewer.page.evaluateHandle(() => {
+      const texts: string[] = [];
+      CanvasRenderingContext2D.prototype.strokeText = (text) => void (text && texts.push(text));
+
+      chat.renderMessage = ({ text }) => {
+        const line = document.createElement("div");
+        line.append("12:30 ");
+        setTimeout(() => line.append(text));
+        return line;
+      };
+      return texts;
+    });
+
+    await server.publish(room, { as: "bob", text: "great goal" });
+    await until("it flies", async () => (await painted.jsonValue()).length > 0);
+
+    assert.deepEqual(await painted.jsonValue(), ["great goal"]);
+  },
+
   async "the danmaku switch is remembered"({ viewer, room }) {
     await viewer.open(room, ada, { video: "video" });
     await switchOn(viewer);
