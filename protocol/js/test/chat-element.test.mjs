@@ -569,6 +569,33 @@ test("a review card names the reporters who have written or are in the room", as
   await until(() => textOf(chat, "review-item").includes("Reported by WRITER, LURKER, gone"));
 });
 
+test("a review card names a reporter who appears among the members only after the first search", async (t) => {
+  const server = serve(t, { verify: (token) => ({ user: token, name: token.toUpperCase() }) });
+  const lobby = server.room("lobby");
+  lobby.role("ada", "moderator");
+  const seq = lobby.publish("an insult", "eve");
+  const chat = await mount();
+  const join = async () => {
+    const client = createClient({ endpoints: endpoint, token: "late" });
+    t.after(() => client.close());
+    const room = client.room("lobby");
+    await room.join();
+    return { client, room };
+  };
+
+  // The test server lists a member at once, so the reporter is away during the first search.
+  const { client, room } = await join();
+  await room.report(seq);
+  client.close();
+  await until(() => buttonOf(chat, "Review 1"));
+  buttonOf(chat, "Review 1").click();
+  await until(() => sent(server, "members").length === 1);
+  await new Promise((done) => setTimeout(done, 100));
+  await join();
+
+  await until(() => textOf(chat, "review-item").includes("Reported by LATE"));
+});
+
 test("a moderator who loses the role during a sanction is told that it was not given", async (t) => {
   const server = serve(t);
   const { lobby, chat } = await moderate(server);
