@@ -73,8 +73,8 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
 /* The bar keeps its height, or a growing count would move the banners. What needs a third row is left out. */
 .title { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0 8px; max-height: 2.5em; overflow: hidden; line-height: 1.25; white-space: nowrap; }
 .count:not(:empty) { padding: 0 6px; border-radius: 9px; background: var(--accent); color: var(--on-accent); font-size: .85em; }
-/* However many there are, the list keeps two lines or more. The banners share the rest, down to a row each, and then scroll. */
-.banners { display: grid; flex: none; grid-template-columns: minmax(0, 1fr); max-height: min(60%, 100% - 4.5em); overflow-y: auto; }
+/* However many there are, the list keeps a line or more. The banners share the rest, down to a row each, and then scroll. */
+.banners { display: grid; flex: none; grid-template-columns: minmax(0, 1fr); max-height: min(60%, 100% - 2.3em); overflow-y: auto; }
 .banners, .announcements, .grow, .remarks { scrollbar-width: thin; }
 .banners > [role=status], .announcements { display: grid; overflow-y: auto; }
 .banners > :has(.announcement), .announcement, .pinned { min-height: 2em; }
@@ -232,7 +232,8 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 }
 @container (max-height: 280px) {
   .ticker, .reactions { display: none; }
-  .footer { max-height: calc(100cqh - 5em); }
+  /* The header and a line come first, but not before the input and one row above it, such as Sign in. */
+  .footer { max-height: max(100cqh - 5em, 7.5em); }
   .pinned > .grow { max-height: 1.45em; }
 }
 

@@ -1,6 +1,6 @@
 // A chat with little height, and with everything on screen that competes with the list for it.
 import assert from "node:assert/strict";
-import { ada, mia } from "./people.js";
+import { ada, mia, visitor } from "./people.js";
 import { narrow, type Scenarios, type Scene, type Viewer } from "./viewer.js";
 
 const sizes = {
@@ -70,5 +70,31 @@ export const small: Scenarios = {
     const withNotice = await atEachSize(viewer, "notice", () => [...essentials, "[part~=notice]"]);
 
     assert.deepEqual([...withBanners, ...withNotice], []);
+  },
+
+  async "a visitor keeps the pin and Sign in in a very short chat"({ viewer, server, room }) {
+    const asMia = await server.join(room, mia);
+    await asMia.pin(await asMia.publish("The rules"));
+    await viewer.open(room, visitor, { "sign-in-url": "/in" });
+    await viewer.sees("pinned", "The rules");
+    await asMia.publish("the newest line");
+    await viewer.sees("message", "the newest line");
+
+    const signIn = ".status .primary";
+    const unreadable: string[] = [];
+    for (const [height, selectors] of [
+      [200, ["[part~=pinned]", "[part~=message]", signIn]],
+      [130, [signIn, "[part~=input]"]],
+      [110, [signIn, "[part~=input]"]],
+    ] as const) {
+      await viewer.page.setViewport({ width: 320, height });
+      await viewer.photograph(`small-visitor-${height}`);
+      for (const selector of selectors) {
+        if (!(await isReadable(viewer, selector))) unreadable.push(`${height}: ${selector}`);
+      }
+    }
+    await viewer.page.setViewport(narrow);
+
+    assert.deepEqual(unreadable, []);
   },
 };
