@@ -170,6 +170,37 @@ test("a visitor's concealed list does not pass to a user whose first join was no
   assert.deepEqual(player.app.rooms.get("lobby").messages, []);
 });
 
+test("a returning user's list waits for the whole backlog, also over a broken link", async (t) => {
+  const player = new Player({});
+  t.after(() => player.end());
+  const play = async (...lines) => {
+    for (const line of lines) await player.play(line);
+    await player.clock.settle();
+  };
+  const message = (seq) => ({ seq, sender: "bob", text: `${seq}` });
+  const enter = (joined) => [
+    { dial: true, within: [0, 5000] },
+    { client: { connect: {} } },
+    { reply: { connected: { user: "ada" } } },
+    { client: { join: {} } },
+    { reply: { joined: { epoch: "a", rights: { role: "member", can: ["publish"] }, ...joined } } },
+  ];
+
+  await play({ app: "join", room: "lobby" }, ...enter({ head: 2, messages: [message(1), message(2)] }));
+  await play({ app: "reconnect" }, { closes: true }, { dial: true }, { client: { connect: {} } }, { cut: true });
+  const room = player.app.rooms.get("lobby");
+  const texts = () => room.messages.map(({ text }) => text).filter(Boolean);
+
+  await play(...enter({ head: 4, recovered: true, messages: [message(3)] }));
+  assert.deepEqual(texts(), []);
+
+  await play({ cut: true }, ...enter({ head: 5, recovered: true, messages: [message(4)] }));
+  assert.deepEqual(texts(), []);
+
+  await play({ server: { batch: { room: "lobby", messages: [{ seq: 5, retracts: 1 }] } } });
+  assert.deepEqual(texts(), ["2", "3", "4"]);
+});
+
 test("a message that was retracted during a sign-out does not return with its reader", async (t) => {
   const { server, client, pass } = setup(t);
   const phone = client(() => "ada");

@@ -35,6 +35,11 @@ export class Receiver<T> {
     this.joinedAt = position;
   }
 
+  /** Whether all that the room had at the last join has arrived. */
+  get isCaughtUp(): boolean {
+    return this.isLive({ ...this.position, seq: this.position.seq + 1 });
+  }
+
   isLive({ epoch, seq }: Position): boolean {
     return epoch !== this.joinedAt.epoch || seq > this.joinedAt.seq;
   }

@@ -212,9 +212,6 @@ export class SharedRoom<T> implements OpenRoom, Member {
   joined(reply: Read<wire.Joined>, rewound: boolean): void {
     const since = rewound ? undefined : this.receiver?.position;
     const isFirst = !this.receiver;
-
-    // If the user has changed, the lines that the new one may not see are gone after this.
-    this.view.list.lines.reveal();
     this.wasConcealed = false;
 
     const state = {
@@ -290,6 +287,9 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.noteOwn(arrivals.map(({ message }) => message));
     for (const { gap } of arrivals) if (gap && mayHideRetractions(gap.reason)) this.checkGap(gap);
     this.view.receive(arrivals.map((arrival) => ({ ...arrival, live: !!this.receiver?.isLive(positionAfter(arrival)) })));
+
+    // Any of the missed messages may retract a concealed line, so those return only after the last of them.
+    if (this.receiver?.isCaughtUp && !this.wasConcealed) this.view.list.lines.reveal();
     this.events.emit("received", received);
   }
 
