@@ -2,7 +2,6 @@
 import { maxProbeRepeats } from "./bounds.js";
 import { now } from "./clock.js";
 import { firstSuccess } from "./first-success.js";
-import { get } from "./socket.js";
 import { globals } from "./globals.js";
 import { maxProbeWait, minProbeGain, probeSetupTime, probeTimeout } from "./times.js";
 
@@ -37,7 +36,7 @@ export function findNearest(
       const measure = async (index: number, query = "") => {
         const sentAt = now();
         const signal = closed && (globals().AbortSignal?.any?.([closed, AbortSignal.timeout(probeTimeout)]) ?? closed);
-        const response = await get(probes[index] + query, signal);
+        const response = await fetch(probes[index] + query, { signal });
         await response.text(); // frees the connection
         if (!response.ok) throw response;
 

@@ -1,6 +1,5 @@
 // The list of edge endpoints, best first.
 import { maxRoutes } from "./bounds.js";
-import { get } from "./socket.js";
 import { BarrageError, temporary } from "./errors.js";
 import { globals } from "./globals.js";
 import type { RegionChoice } from "./nearest.js";
@@ -31,7 +30,7 @@ export async function discovered(url: string, signal?: AbortSignal): Promise<[en
 
   let message: string;
   try {
-    const response = await get(url, signal);
+    const response = await fetch(url, { signal });
     const { endpoints, regions } = (await response.json().catch(() => undefined)) ?? {};
     const usable = Array.isArray(endpoints) ? merge(endpoints, []) : [];
     if (usable.length) return [usable, [regions].flat().filter((region) => region?.probes?.length)];

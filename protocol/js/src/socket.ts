@@ -3,7 +3,7 @@
 import { optionalWebSocket } from "./globals.js";
 import { closeTimeout } from "./times.js";
 import type { SocketLike, WebSocketLike } from "./types.js";
-import { trackRequest } from "./undici.js";
+import { isNodeWebSocket, trackUpgrade } from "./undici.js";
 
 /** Closes a socket, and drops its connection after `closeTimeout` if it has the method `terminate`, as in the package `ws`. */
 export function closeSocket(socket: SocketLike & { terminate?(): void }): void {
@@ -16,32 +16,20 @@ export function closeSocket(socket: SocketLike & { terminate?(): void }): void {
 }
 
 /**
- * The runtime's WebSocket class. Node's gets the method `terminate`. `process.unref()` is not enough, because data that the
- * server does not read would still keep the process alive.
+ * The runtime's WebSocket class. Node's own gets the method `terminate`. `process.unref()` is not enough, because data that
+ * the server does not read would still keep the process alive.
  */
 export function defaultWebSocket(): WebSocketLike | undefined {
   const Socket = optionalWebSocket();
-  const isNodes = Socket?.prototype && Symbol.for("nodejs.unref") in Socket.prototype;
-  if (!isNodes) return Socket;
+  if (!Socket || !isNodeWebSocket(Socket)) return Socket;
 
   return class extends Socket {
-    readonly terminate?: () => void;
+    readonly terminate: () => void;
 
     constructor(url: string, protocols: string) {
-      const request = trackRequest();
-      super(url, { protocols, dispatcher: request?.dispatcher } as never);
-      this.terminate = request?.release;
+      const { dispatcher, terminate } = trackUpgrade();
+      super(url, { protocols, dispatcher } as never);
+      this.terminate = terminate;
     }
   };
-}
-
-/** Like `fetch`, but an aborted request does not keep a Node process alive. */
-export async function get(url: string, signal?: AbortSignal): Promise<Response> {
-  const request = trackRequest();
-  try {
-    return await fetch(url, { signal, ...(request && { dispatcher: request.dispatcher }) });
-  } catch (error) {
-    request?.release();
-    throw error;
-  }
 }

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { createServer } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { WebSocketServer } from "ws";
@@ -61,27 +60,24 @@ for (const [name, socketClass, publishes] of [
   });
 }
 
-for (const [option, scheme] of [
-  ["endpoints", "wss"],
-  ["discover", "https"],
-]) {
-  test(`a process exits after close() during a TLS handshake with a frozen server of ${option}`, async (t) => {
-    const server = createServer((socket) => t.after(() => socket.destroy())).listen(0, "127.0.0.1");
-    t.after(() => server.close());
-    await once(server, "listening");
+test("an application's own fetch and WebSocket get only the standard arguments", async (t) => {
+  const url = await frozenServer(t);
+  const replacing = `
+    import { createClient } from "@barrage-im/client";
 
-    const connecting = `
-      import { createClient } from "@barrage-im/client";
+    globalThis.fetch = async (url, options) => {
+      console.log(Object.keys(options).join());
+      return Response.json({ endpoints: ["${url}"] });
+    };
+    globalThis.WebSocket = class extends WebSocket {
+      constructor(url, protocols) {
+        console.log(typeof protocols);
+        process.exit();
+      }
+    };
+    createClient({ discover: "http://127.0.0.1/discover", token: "ada", storage: false }).room("lobby");`;
 
-      const client = createClient({ ${option}: "${scheme}://127.0.0.1:${server.address().port}", token: "ada", storage: false });
-      client.room("lobby");
-      await new Promise((resolve) => setTimeout(resolve, 300));
-      client.close();
-      console.log("closed");`;
+  const output = await run(replacing, 25_000);
 
-    // Node gives up by itself after 10 s.
-    const output = await run(connecting, 10_000);
-
-    assert.equal(output, "closed\n");
-  });
-}
+  assert.equal(output, "signal\nstring\n");
+});

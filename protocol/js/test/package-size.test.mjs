@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { browserBundle, bundle } from "../scripts/bundle.mjs";
 
-const maxBytes = 34_000;
+const maxBytes = 33_000;
 
 /** What a page loads for an entry: bundled, minified and compressed. */
 const size = async (entry) =>
