@@ -128,6 +128,40 @@ final Tests holderTests = {
         p, '"head":44,"recovered":true,"messages":[{"seq":44,"retracts":41}]');
     expect(_shown(p), '[42]');
   }),
+  'a returning user never sees a message that the reply retracts':
+      scenario((p) {
+    _joinWithoutHistory(p);
+    _failReconnect(p);
+    final seen = _listen(p, p.app.client.room('r', recent: 50));
+    _resume(
+        p, '"head":43,"recovered":true,"messages":[{"seq":43,"retracts":41}]');
+    expect(_seqs(seen), '[42]');
+  }),
+  'kept messages wait for the whole backlog, also over a broken link':
+      scenario((p) {
+    _joinWithoutHistory(p);
+    _failReconnect(p);
+    final seen = _listen(p, p.app.client.room('r', recent: 50));
+
+    _resume(p, '"head":44,"recovered":true,"messages":[{"seq":43}]');
+    p.script('{"cut":true}');
+    _resume(p, '"head":45,"recovered":true,"messages":[{"seq":44}]');
+    expect(_seqs(seen), '[]');
+
+    p.script(
+        '{"server":{"batch":{"room":"r","messages":[{"seq":45,"retracts":41},{"seq":46}]}}}');
+    expect(_seqs(seen), '[42, 43, 44, 46]');
+  }),
+  'a returning user gets all of a backlog that is longer than the log':
+      scenario((p) {
+    _joinWithoutHistory(p);
+    _failReconnect(p);
+
+    final seqs = [for (var seq = 43; seq <= 542; seq++) seq];
+    final missed = seqs.map((seq) => '{"seq":$seq}').join(',');
+    _resume(p, '"head":542,"recovered":true,"messages":[$missed]');
+    expect(_shown(p), '$seqs');
+  }),
   'a returning user gets no messages from before a gap': scenario((p) {
     _joinWithoutHistory(p);
     _failReconnect(p);

@@ -25,8 +25,10 @@ class Handles {
   final _log = Queue<({int number, RoomEvent event})>();
   var _nextNumber = 0;
 
-  /// Whether somebody else may have the device, who must not see the log.
-  var _isConcealed = false;
+  /// From a sign-out until the user is back and has caught up, the handles get
+  /// nothing of the log. This is the number of the first event after the
+  /// sign-out, and null at other times.
+  int? _concealedAt;
 
   bool get isEmpty => _queues.isEmpty;
 
@@ -43,20 +45,21 @@ class Handles {
         log.skipWhile((entry) => entry.event is! MessageEvent || surplus-- > 0);
 
     _queues[queue] = wanted.firstOrNull?.number ?? _nextNumber;
-    if (!_isConcealed) _replay(queue);
+    if (_concealedAt == null) _replay(queue);
     return queue;
   }
 
   /// Tells the handles to discard their messages, but keeps them for [reveal].
   void conceal() {
-    _isConcealed = true;
+    _concealedAt = _nextNumber;
     _send(ResetEvent(userChanged: true));
   }
 
-  /// Gives the handles what is left of the messages that they had to discard.
+  /// Gives the handles what is left of the messages that they had to discard,
+  /// and then those that have arrived since.
   void reveal() {
-    if (!_isConcealed) return;
-    _isConcealed = false;
+    if (_concealedAt == null) return;
+    _concealedAt = null;
     _queues.keys.forEach(_replay);
   }
 
@@ -69,8 +72,19 @@ class Handles {
 
   void emit(RoomEvent event) {
     if (_isHidden(event)) return; // so it takes no space in the log or a queue
+
+    // A live message follows all missed ones. A replay would not show it as live.
+    if (event case MessageEvent(live: true)) reveal();
+
+    final number = _nextNumber;
     _remember(event);
-    _send(event);
+    final isLogged = _nextNumber > number;
+    final concealedAt = _concealedAt;
+    if (concealedAt == null || !isLogged) return _send(event);
+
+    // The event waits behind the kept ones. Once none of those is left, more
+    // waiting would push missed messages out of the log.
+    if (_log.first.number >= concealedAt) reveal();
   }
 
   void _send(RoomEvent event) {

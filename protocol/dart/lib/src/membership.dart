@@ -153,6 +153,7 @@ class Membership {
       case 'sanction':
         _sanctioned(session, Sanction.fromJson(push));
     }
+    _revealIfCaughtUp();
   }
 
   void close(BarrageException error) {
@@ -184,6 +185,12 @@ class Membership {
   void _emit(RoomEvent event) {
     if (event is MessageEvent) viewer.sawMessage(event.message);
     handles.emit(event);
+  }
+
+  /// Any of the missed messages may retract a kept one, so those return only
+  /// after the last of them.
+  void _revealIfCaughtUp() {
+    if (reader.isCaughtUp) handles.reveal();
   }
 
   void _settle([BarrageException? error]) {
@@ -224,10 +231,8 @@ class Membership {
       ..user = session.user
       ..sawRights(rights);
 
-    // A gap or a lost role removes kept messages, and new ones must follow them.
     reader.joined(reply);
-    handles.reveal();
-    reader.batch(reply);
+    _revealIfCaughtUp();
 
     _joined = session;
     _failures = _futures = 0;

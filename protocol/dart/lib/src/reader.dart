@@ -22,7 +22,9 @@ class Reader {
   var _reactionsEpoch = '';
   var _headAtJoin = 0;
 
-  /// Takes all of the reply except its messages, which are for [batch].
+  /// Whether all that the room had at the last join has been processed.
+  bool get isCaughtUp => (seq ?? -1) >= _headAtJoin;
+
   void joined(Json reply) {
     final messages = reply.list<Json>('messages');
     final missed = reply.object('gap');
@@ -40,6 +42,7 @@ class Reader {
       'rights': reply['rights']
     });
     presence(reply);
+    batch(reply);
   }
 
   void batch(Json batch) {
