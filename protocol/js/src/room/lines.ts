@@ -47,7 +47,7 @@ export class Lines<T> {
   /** The cached result of `entries`; undefined after a change. */
   private shown?: readonly Entry<T>[] = [];
   private pause?: Pause;
-  private isConcealed = false;
+  isConcealed = false;
   /** The authors of the lines that this client has published, by key. */
   private readonly authors = new Map<string | undefined, Author>();
   /** Whoever has the device now. */

@@ -148,6 +148,13 @@ export class MessageList<T> {
     this.lines.add({ seq: Infinity, rank: this.nextRank() }, { ...message, id: key, key, status: "pending", own: true });
   }
 
+  /** Shows a concealed list again. */
+  reveal(): void {
+    if (!this.lines.isConcealed) return;
+    this.lines.reveal();
+    this.signUnsent();
+  }
+
   /** Updates the sender of the unsent messages that are shown. The user may have been unknown when they were written. */
   signUnsent(): void {
     const { lines } = this;

@@ -289,7 +289,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.view.receive(arrivals.map((arrival) => ({ ...arrival, live: !!this.receiver?.isLive(positionAfter(arrival)) })));
 
     // Any of the missed messages may retract a concealed line, so those return only after the last of them.
-    if (this.receiver?.isCaughtUp && !this.wasConcealed) this.view.list.lines.reveal();
+    if (this.receiver?.isCaughtUp && !this.wasConcealed) this.view.list.reveal();
     this.events.emit("received", received);
   }
 
