@@ -274,6 +274,32 @@ val roomTests: Tests = mapOf(
         assertEquals(listOf(42, 45), room.seqs)
         assertEquals(listOf(42L), events.filterIsInstance<RoomEvent.Restored>().single().messages.map { it.seq })
     },
+    "a returning user's list waits for the whole backlog, also over a broken link" to inRoom(NO_HISTORY) { room ->
+        fun resumeAt(since: Int, head: Int, missed: String) = script(
+            """
+            {"play":"again"}
+            {"client":{"join":{"since":$since}}}
+            {"reply":{"joined":{"room":"r","epoch":"e","head":$head,"recovered":true,"rights":$NO_HISTORY,"messages":$missed}}}
+            """,
+        )
+        failReconnect()
+        val seen = collect(room)
+
+        resumeAt(since = 42, head = 44, missed = messages(43..43))
+        val second = client.room("r")
+        val seenLate = collect(room)
+        assertEquals(emptyList(), room.seqs + second.seqs)
+
+        script("""{"cut":true}""")
+        resumeAt(since = 43, head = 45, missed = messages(44..44))
+        assertEquals(emptyList(), room.seqs + second.seqs)
+
+        push("""[{"seq":45,"retracts":41}]""")
+        assertEquals(listOf(42, 43, 44), room.seqs)
+        assertEquals(listOf(42, 43, 44), second.seqs)
+        assertEquals(listOf("43", "44", "Removed", "Restored"), seen)
+        assertEquals(seen, seenLate)
+    },
     "a page that was requested before a clear stays out of the list" to inRoom { room ->
         start { room.loadOlder() }
         script("""{"client":{"history":{}}}""")

@@ -23,6 +23,9 @@ internal class Reader(private val listener: Listener) {
     var seq: Long? = null
     private var headAtJoin = 0L
 
+    /** Whether all that the room had at the last join has been processed. */
+    val isCaughtUp: Boolean get() = (seq ?: -1) >= headAtJoin
+
     fun joined(reply: Json) {
         epoch = reply.string("epoch")
         headAtJoin = reply.long("head")

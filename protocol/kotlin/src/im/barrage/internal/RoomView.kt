@@ -37,7 +37,6 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
     /** Adds a screen, which begins with what the others already have. The edge sends the recent messages only once. */
     fun add(screen: Screen) {
         screen.live.isHidden = ::isHidden
-        if (isSignedOut) screen.conceal()
 
         val position = reader.seq
         val longest = screens.maxByOrNull { it.live.textCount }
@@ -45,6 +44,8 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
             screen.live.copy(longest.live, screen.recent, position)
             screen.position = position
         }
+
+        if (screens.any { it.isConcealed }) screen.conceal()
         screens += screen
     }
 
@@ -60,10 +61,8 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
         members = reply.int("members")
         firstKept = reply.long("first")
 
-        // The reply may retract kept messages, so those return only after it. A join that does not resume keeps none.
-        val position = reader.seq?.takeIf { reply.flag("recovered") } ?: 0
         reader.joined(reply)
-        screens.forEach { it.reveal(upTo = position) }
+        revealIfCaughtUp()
     }
 
     fun receive(type: String, push: Json) {
@@ -75,6 +74,7 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
             "denied" -> emit(RoomEvent.Denied(push.string("key"), push.string("reason")))
             "room" -> setRules(push, rightsOf(push), reader.epoch)
         }
+        revealIfCaughtUp()
     }
 
     /** Forgets the position. If [isUserChanged], it also forgets all that the previous user has seen. */
@@ -154,6 +154,11 @@ internal class RoomView(private val ignored: () -> Set<String>) : Reader.Listene
     }
 
     override fun onStart(seq: Long) = screens.forEach { it.restart(seq) }
+
+    /** Any of the missed messages may retract a kept one, so those return only after the last of them. */
+    private fun revealIfCaughtUp() {
+        if (reader.isCaughtUp) screens.forEach { it.reveal() }
+    }
 
     /** Returns null if the push leaves the rights as they are. Old edges send only a role. */
     private fun rightsOf(push: Json): Rights? =

@@ -29,8 +29,12 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     val shown: MessageList get() = paused ?: live
     val lists: List<MessageList> get() = listOfNotNull(live, paused)
 
-    /** While somebody else may have the device, the list is kept but the app sees none of it. */
-    private var isConcealed = false
+    /** From a sign-out until the user is back and has caught up, the list is kept but the app sees none of it. */
+    var isConcealed = false
+        private set
+
+    /** The collectors lack the messages up to this seq until [reveal]. They get later ones as usual. */
+    private var withheldUpTo = 0L
 
     val messages = MutableStateFlow(emptyList<Message>())
     val state = MutableStateFlow(RoomState())
@@ -69,6 +73,7 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     /** Starts the list again at [seq]. That also ends a pause. */
     fun restart(seq: Long) {
         position = seq - 1
+        withheldUpTo = 0
         lists.forEach { it.restart(seq) }
         paused = null
     }
@@ -82,15 +87,16 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
 
     fun conceal() {
         isConcealed = true
+        withheldUpTo = position
         setPaused(false)
     }
 
-    /** Shows the list again. The collectors have already been sent the messages after [upTo]. */
-    fun reveal(upTo: Long) {
+    fun reveal() {
         if (!isConcealed) return
         isConcealed = false
 
-        val kept = live.messages.filter { it.seq <= upTo }
+        val kept = live.messages.filter { it.seq <= withheldUpTo }
+        withheldUpTo = 0
         if (kept.isNotEmpty()) emit(RoomEvent.Restored(kept))
     }
 
@@ -99,8 +105,8 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
         val before = live.messages.toSet()
         change()
 
-        val added = live.messages.filter { it !in before }
-        if (added.isNotEmpty() && !isConcealed) emit(RoomEvent.Restored(added))
+        val added = live.messages.filter { it !in before && it.seq > withheldUpTo }
+        if (added.isNotEmpty()) emit(RoomEvent.Restored(added))
     }
 
     /** Keeps an event for the next [show]. */
@@ -140,9 +146,7 @@ internal class Screen(private val loop: Loop, val recent: Int, keep: Int, val wa
     }
 
     private fun replay(queue: Channel<Queued>) {
-        if (isConcealed) return
-
-        val delivered = live.messages.filter { it.seq <= position }.takeLast(MAX_BACKLOG / 2)
+        val delivered = live.messages.filter { it.seq in withheldUpTo + 1..position }.takeLast(MAX_BACKLOG / 2)
         delivered.forEach { queue.trySend(Queued(RoomEvent.Received(it, isLive = false), loop.now)) }
     }
 
