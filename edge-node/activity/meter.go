@@ -152,7 +152,7 @@ func (m *Meter) HandshakeRefused(address net.Addr, cause string) {
 	}
 
 	m.refused[reason].Add(1)
-	m.connecting.observe(PersonAt(address), experience.Attempt{Outcome: experience.Refused, Refusal: cause, MayBeScan: reason == experience.Handshake})
+	m.connecting.observe(PersonAt(address), experience.Attempt{Outcome: experience.Refused, Refusal: cause})
 }
 
 // Delivered counts a batch of a room's chat that was written to viewers.
@@ -178,7 +178,7 @@ func (m *Meter) endPeriod() experience.Sample {
 		At:         time.Now(),
 		Counts:     m.counts(),
 		Users:      users,
-		Connecting: m.connecting.countArrivals(users),
+		Connecting: m.connecting.count(users),
 		Joining:    m.joining.count(users),
 		Speaking:   m.speaking.count(users),
 	}

@@ -124,12 +124,6 @@ func (s *step) count(connected int) experience.Census {
 	return s.people.Count(connected, sinceStart())
 }
 
-func (s *step) countArrivals(connected int) experience.Census {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.people.CountArrivals(connected, sinceStart())
-}
-
 func (s *step) forgetDeparted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

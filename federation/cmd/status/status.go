@@ -113,11 +113,6 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 			fmt.Fprintf(&b, "region    %s\n", operator.Printable(describeOutOfService(st.GetState(), row.Region)))
 		}
 	}
-	for _, row := range s.Service {
-		if row.State == experience.Idle && row.Entering.Failed > 0 {
-			fmt.Fprintf(&b, "refused   %s\n", operator.Printable(describeRefused(row)))
-		}
-	}
 	if s.Drill != nil {
 		fmt.Fprintf(&b, "drill     %s\n", operator.Printable(s.Drill.String()))
 	}
@@ -144,13 +139,6 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 		fmt.Fprintf(&b, "- %s\n  %s\n", operator.Printable(p.String()), p.Runbook)
 	}
 	return b.String()
-}
-
-// describeRefused explains that an idle region may be locked. It is no problem, because any stranger could cause it.
-func describeRefused(region experience.RegionService) string {
-	clients := human.Count(int(region.Entering.Failed), "client", "clients")
-	return fmt.Sprintf("%s has no users, and has refused %s (%s); if they are not strangers, see %s",
-		region.Region, clients, region.Entering.Refusal, problem.UsersCannotGetIn.Runbook())
 }
 
 // describeOutOfService explains why a region that may be healthy has no users.

@@ -67,23 +67,3 @@ func TestDrainedRegionServesWithoutActiveEdges(t *testing.T) {
 		t.Errorf("got:\n%s\nwant in it:\n%s", got, want)
 	}
 }
-
-func TestIdleRegionThatRefusesClientsIsNamed(t *testing.T) {
-	refused := experience.Turnout{Tried: 4, Failed: 4, Refusal: "token signature"}
-	summary := problem.Summary{Survives: "nothing", Service: []experience.RegionService{
-		{Region: "ap", Figures: experience.Figures{State: experience.Idle}},
-		{Region: "eu", Figures: experience.Figures{State: experience.Idle, Entering: refused}},
-		{Region: "us", Figures: experience.Figures{State: experience.Good, Users: 9, Entering: refused}},
-	}}
-
-	got := format(&rpc.ClusterStatusResponse{}, summary)
-
-	want := `survives  nothing
-refused   eu has no users, and has refused 4 clients (token signature); if they are not strangers, see ` + problem.UsersCannotGetIn.Runbook() + `
-
-no problems
-`
-	if !strings.HasSuffix(got, want) {
-		t.Errorf("got:\n%s\nwant at its end:\n%s", got, want)
-	}
-}

@@ -43,12 +43,11 @@ const (
 
 // An Attempt is one try of a person at one step: to connect, to join a room, or to speak.
 type Attempt struct {
-	Kind      Kind
-	Person    uint64 // a uniform hash of its name or address
-	Room      uint64 // a hash of the room that it tries to join
-	Outcome   Outcome
-	Refusal   string // what it was told, such as "audience"
-	MayBeScan bool   // its TLS or its upgrade has failed, as those of the Internet's scanners do
+	Kind    Kind
+	Person  uint64 // a uniform hash of its name or address
+	Room    uint64 // a hash of the room that it tries to join
+	Outcome Outcome
+	Refusal string // what it was told, such as "audience"
 
 	// These describe the token, if the outcome is Expired.
 	TokenExpiry int64 // in Unix seconds
@@ -58,16 +57,12 @@ type Attempt struct {
 // People remembers who has tried one step, and who has not succeeded since. It needs no history of what is usual. All times are
 // those since any fixed moment. The zero value is ready to use. It is not safe for concurrent use.
 type People struct {
-	rosters    [numKinds]roster
-	lastServed time.Duration // when a user last succeeded
+	rosters [numKinds]roster
 }
 
 // Observe notes an attempt.
 func (p *People) Observe(attempt Attempt, now time.Duration) {
 	roster := &p.rosters[attempt.Kind]
-	if attempt.Kind == User && attempt.Outcome == Succeeded {
-		p.lastServed = now
-	}
 
 	// An address that gets in is counted as its user.
 	if attempt.Outcome == Moderated || attempt.Kind == Address && attempt.Outcome == Succeeded {
@@ -128,34 +123,6 @@ func (p *People) Count(connected int, now time.Duration) Census {
 	}
 
 	census.Troubled = p.countTroubled(now)
-	return census
-}
-
-// CountArrivals is Count for the step of connecting. On an edge without users, it shows everybody who has been refused since the
-// last user got in, for as long as they are remembered. Refused clients give up, so the edge would soon look as if nobody had tried.
-//
-// That raises no symptom, because a few users with a wrong key look like strangers.
-func (p *People) CountArrivals(connected int, now time.Duration) Census {
-	census := p.Count(connected, now)
-	if connected > 0 || census.TooMany {
-		return census
-	}
-
-	var refused failures
-	for _, kind := range []Kind{User, Address} {
-		for _, person := range p.rosters[kind].people {
-			if person.lastTry >= p.lastServed && person.isLeftOutside(now) {
-				refused.add(person, p.rosters[kind].weight())
-			}
-		}
-	}
-
-	if uint32(refused.people) > census.Failed {
-		served := census.Tried - census.Failed
-		census.Failed = uint32(refused.people)
-		census.Tried = served + census.Failed
-		census.Refusal = refused.commonestRefusal()
-	}
 	return census
 }
 

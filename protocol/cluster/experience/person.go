@@ -21,7 +21,6 @@ const (
 type person struct {
 	outcome      Outcome // of the last try that counts
 	refusal      string
-	mayBeScan    bool
 	room         uint64
 	failures     uint32 // since the last success
 	failingSince time.Duration
@@ -71,7 +70,6 @@ func (p *person) observe(attempt Attempt, now time.Duration) {
 
 	p.outcome = attempt.Outcome
 	p.refusal = attempt.Refusal
-	p.mayBeScan = attempt.MayBeScan
 	p.room = attempt.Room
 	p.lastTry = now
 }
@@ -107,13 +105,6 @@ func (p *person) evidence(kind Kind, window, now time.Duration) evidence {
 		return failedIfAll
 	}
 	return failed
-}
-
-// isLeftOutside reports whether a client has not got past a refusal. Like the gate of rollouts, it disregards scanners and
-// expired tokens, which every site has all day.
-func (p *person) isLeftOutside(now time.Duration) bool {
-	isRefused := p.outcome != Succeeded && p.outcome != Expired && !p.mayBeScan
-	return isRefused && now-p.failingSince >= retryGrace
 }
 
 // keepsFailing reports whether a back end has had no success in several tries, of which the last is recent.
