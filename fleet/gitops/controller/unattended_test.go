@@ -171,6 +171,38 @@ func TestOlderBacklogHidesNoNewOne(t *testing.T) {
 	})
 }
 
+func TestOlderProblemThatFlapsStopsNoGoodChange(t *testing.T) {
+	need.Tier(t, need.Slow)
+	a := problem.Item{Kind: problem.WebhookBehind, Subject: "webhook a"}
+	b := problem.Item{Kind: problem.WebhookBehind, Subject: "webhook b"}
+	slowDisk := func(node string) problem.Item {
+		return problem.Item{Kind: problem.DiskSlow, Region: "eu", Source: "core node " + node}
+	}
+
+	// Each list lasts for three minutes.
+	for name, cycle := range map[string][][]problem.Item{
+		"one backlog stays, and another flaps": {{a, b}, {a}},
+		"two backlogs take turns":              {{a}, {b}},
+		"a slow disk moves":                    {{slowDisk("eu-0")}, {slowDisk("eu-1")}, {slowDisk("eu-2")}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leaveAlone(t, func(u *unattended, d draft) {
+				began := time.Now()
+				u.editReading = func(reading *gate.Reading) {
+					turn := int(time.Since(began) / (3 * time.Minute))
+					reading.Problems = append(reading.Problems, cycle[turn%len(cycle)]...)
+				}
+				u.pass(10 * time.Minute)
+
+				u.merge(d)
+				u.pass(90 * time.Minute)
+
+				u.wantEverywhere(d.service)
+			})
+		})
+	}
+}
+
 func TestUnreachableEarlierWaveHidesNoProblem(t *testing.T) {
 	need.Tier(t, need.Slow)
 	leaveAlone(t, func(u *unattended, d draft) {

@@ -2,8 +2,10 @@ package gate
 
 import (
 	"encoding/json"
+	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/experience"
@@ -54,6 +56,47 @@ func (b *baseline) had(key string, found *trouble) bool {
 	return wasListed || hasOlderCause
 }
 
+// noteOlderCases remembers the cases that a cluster has without the change. One that flaps may be absent when the wave begins.
+func (h *history) noteOlderCases(now time.Time) {
+	runsChange := h.Phase != Unchanged || h.Before != ""
+	if runsChange || h.elapsed > baselineLength {
+		h.unchangedSince = time.Time{}
+		h.olderCases = nil
+	}
+	if runsChange || h.Problems == nil {
+		return
+	}
+	if h.unchangedSince.IsZero() {
+		h.unchangedSince = now
+		h.olderCases = map[string]bool{}
+	}
+
+	withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]
+	if withdrawn != nil {
+		for _, key := range withdrawn.Problems {
+			if strings.Contains(key, keySeparator) {
+				h.olderCases[key] = true
+			}
+		}
+	}
+
+	for key, found := range h.troubles.byKey {
+		// What began before the rollback ended may be the withdrawn attempt's doing.
+		beganAtMs := earliestMs(found.since.UnixMilli(), found.causedAtMs)
+		mayBeAftermath := withdrawn != nil && beganAtMs <= h.unchangedSince.UnixMilli()
+		if found.caseOf != "" && found.isOlder() && !mayBeAftermath {
+			h.olderCases[key] = true
+		}
+	}
+}
+
+// olderTroubles returns the keys of the present troubles and of the remembered cases, sorted.
+func (h *history) olderTroubles() []string {
+	keys := slices.AppendSeq(h.troubles.keys(), maps.Keys(h.olderCases))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
 // baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.
 func (h *history) baselineMissing() string {
 	if parseBaselines(h.Before)[h.Cluster] != nil {
@@ -77,6 +120,9 @@ func (h *history) baselineMissing() string {
 			return "checking whether this is older than the change: " + found.text
 		case withdrawn != nil && !withdrawn.had(key, found):
 			return "checking whether this ends without the change: " + found.text
+		case withdrawn != nil && hasSubject(key) && slices.Contains(withdrawn.Problems, found.caseOf):
+			// Another case of this kind may have stopped the attempt. Only time shows whether the old version gets it too.
+			return "checking which problems come and go without the change: " + found.text
 		}
 	}
 	if h.users > 0 && h.newest().at.Sub(h.began) < minBaseline {
@@ -97,7 +143,7 @@ func (r *round) baseline(h *history) *baseline {
 	b := &baseline{
 		AtMs:      r.now.UnixMilli(),
 		Users:     h.allUsers(),
-		Problems:  h.troubles.keys(),
+		Problems:  h.olderTroubles(),
 		Listed:    h.Problems != nil,
 		BackEnds:  h.lifetime().requests > 0,
 		Publishes: rounded(h.scale() * max(recent.rates().all.accepted, h.lifetimeRates().all.accepted)),

@@ -122,13 +122,21 @@ func findListed(reading Reading) map[string]*trouble {
 			kind += " everywhere"
 		}
 		add(kind, "", item)
-		add(kind+keySeparator+item.Owner()+keySeparator+item.Subject, kind, item)
+
+		// A problem that moves between the processes of one role stays the same case.
+		role, _, _ := strings.Cut(item.Source, " ")
+		add(kind+keySeparator+role+keySeparator+item.Subject, kind, item)
 	}
 	return found
 }
 
 // keySeparator joins the key of a case, as in "filter-refused|edge|word list en".
 const keySeparator = "|"
+
+// hasSubject reports whether a key is that of a case with a subject.
+func hasSubject(key string) bool {
+	return strings.Contains(key, keySeparator) && !strings.HasSuffix(key, keySeparator)
+}
 
 // mayBeSame reports whether two keys can mean the same trouble. Older releases name no subject, so a case without one stands for any.
 func mayBeSame(a, b string) bool {

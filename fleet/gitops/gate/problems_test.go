@@ -1,6 +1,7 @@
 package gate_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -224,6 +225,46 @@ func TestSecondAttemptWaitsOnlyForAftermath(t *testing.T) {
 	}
 }
 
+func TestSecondAttemptRemembersCasesOfTheOldVersion(t *testing.T) {
+	const withdrawn = `{"eu":{"at_ms":1000,"listed":true,"problems":["webhook-behind everywhere","webhook-behind everywhere||webhook a"]}}`
+	rolledBack := time.Unix(1e9, 0)
+
+	for name, c := range map[string]struct {
+		subject     string
+		from, until time.Duration // after the rollback
+		sinceMs     int64
+		isOlder     bool
+	}{
+		"the first baseline had it":          {subject: "webhook a", isOlder: true},
+		"it begins without the change":       {subject: "webhook b", from: time.Minute, until: 3 * time.Minute, isOlder: true},
+		"it outlasts the rollback":           {subject: "webhook b", until: 3 * time.Minute},
+		"the attempt caused it, listed late": {subject: "webhook b", from: time.Minute, until: 3 * time.Minute, sinceMs: rolledBack.Add(-time.Minute).UnixMilli()},
+		"it is listed for a moment":          {subject: "webhook b", from: time.Minute, until: time.Minute + 2*every},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var judge gate.Judge
+			var verdict gate.Verdict
+			edges := busy()
+
+			for elapsed := time.Duration(0); elapsed < 6*time.Minute; elapsed += every {
+				edges.Problems = nil
+				if elapsed >= c.from && elapsed < c.until {
+					edges.Problems = []problem.Item{{Kind: problem.WebhookBehind, Subject: c.subject, SinceMs: c.sinceMs}}
+				}
+
+				now := rolledBack.Add(elapsed)
+				reading := gate.Reading{Cluster: "eu", Region: "eu", Withdrawn: withdrawn}
+				edges.Read(now, &reading)
+				verdict = judge.Observe(now, []gate.Reading{reading}, nil)["eu"]
+			}
+
+			if got := strings.Contains(verdict.Before, c.subject); got != c.isOlder {
+				t.Errorf("got the baseline %s, want %s in it: %t", verdict.Before, c.subject, c.isOlder)
+			}
+		})
+	}
+}
+
 func TestSampleStandsForAllEdges(t *testing.T) {
 	reading := gate.Reading{Cluster: "eu", Unread: 49}
 	busy().Read(time.Time{}, &reading)
@@ -249,12 +290,12 @@ func TestOlderProblemExcusesOnlyItself(t *testing.T) {
 	}{
 		"another webhook":   {backlog("webhook shop"), backlog("webhook archive"), true},
 		"another word list": {inEU(problem.FilterRefused, "edge a", "word list en"), inEU(problem.FilterRefused, "edge b", "word list de"), true},
-		"another core node": {inEU(problem.DiskSlow, "core node eu-0", ""), inEU(problem.DiskSlow, "core node eu-1", ""), true},
-		"a longer name":     {inEU(problem.DiskSlow, "core node eu-1", ""), inEU(problem.DiskSlow, "core node eu-10", ""), true},
+		"a longer name":     {backlog("webhook shop"), backlog("webhook shop2"), true},
 		"another role":      {inEU(problem.CertificateExpires, "core node eu-0", ""), inEU(problem.CertificateExpires, "edge b", ""), true},
 
 		"the same webhook":             {backlog("webhook shop"), backlog("webhook shop"), false},
 		"the same on a new pod":        {inEU(problem.FilterRefused, "edge a", "word list en"), inEU(problem.FilterRefused, "edge b", "word list en"), false},
+		"the same on another node":     {inEU(problem.DiskSlow, "core node eu-0", ""), inEU(problem.DiskSlow, "core node eu-1", ""), false},
 		"the older release names none": {backlog(""), backlog("webhook shop"), false},
 		"a return to such a release":   {backlog("webhook shop"), backlog(""), false},
 		"load moves with the leaders": {
