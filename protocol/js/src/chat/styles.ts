@@ -74,7 +74,7 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
 .title { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0 8px; max-height: 2.5em; overflow: hidden; line-height: 1.25; white-space: nowrap; }
 .count:not(:empty) { padding: 0 6px; border-radius: 9px; background: var(--accent); color: var(--on-accent); font-size: .85em; }
 /* However many there are, the list keeps a line or more. The banners share the rest, down to a row each, and then scroll. */
-.banners { display: grid; flex: none; grid-template-columns: minmax(0, 1fr); max-height: min(60%, 100% - 2.3em); overflow-y: auto; }
+.banners { display: grid; flex: none; grid-template: auto auto max-content / minmax(0, 1fr); max-height: min(60%, 100% - 2.3em); overflow-y: auto; }
 .banners, .announcements, .grow, .remarks { scrollbar-width: thin; }
 .banners > [role=status], .announcements { display: grid; overflow-y: auto; }
 .banners > :has(.announcement), .announcement, .pinned { min-height: 2em; }
@@ -84,7 +84,7 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
 .announcement { padding-inline: 12px 6px; overflow: hidden; background: var(--mention); }
 .announcement .icon { align-self: start; height: 28px; }
 .announcement > .grow { align-self: stretch; max-height: 2.9em; margin-block: 4px; overflow-y: auto; }
-.ticker { display: flex; gap: 6px; height: max-content; padding: 5px 8px; overflow-x: auto; scrollbar-width: none; }
+.ticker { display: flex; grid-row: 3; gap: 6px; padding: 5px 8px; overflow-x: auto; scrollbar-width: none; }
 .ticker button::before { content: "★ " / ""; }
 .ticker button {
   max-width: 15em; min-height: 26px; padding: 0 10px; overflow: hidden; border-color: #e0a100; border-radius: 13px;

@@ -52,6 +52,7 @@ async function showAllBanners({ viewer, server, room }: Scene): Promise<void> {
   await viewer.sees("announcement", "Maintenance");
   await viewer.sees("pinned", "The rules");
   await viewer.sees("ticker", "Bravo");
+  await viewer.sees("message", "the newest line");
 }
 
 export const small: Scenarios = {
