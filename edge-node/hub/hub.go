@@ -170,6 +170,7 @@ func (h *Hub) runWorker() {
 		}
 
 		t.run()
+		h.cfg.Overload.YieldToWrites()
 		lastTaskEnded = time.Now()
 	})
 }

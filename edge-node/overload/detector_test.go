@@ -72,3 +72,31 @@ func TestPacedWritesCountAsDeliveries(t *testing.T) {
 		}
 	})
 }
+
+func TestWorkerYieldsAfterARoundOfWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// Rounds run only when the test says so.
+		m := &Manager{cpu: &scheduler{requested: true}}
+		defer m.cpu.round(true)
+
+		waitsAfter := func(cost time.Duration) bool {
+			m.Pacer().NoteWrite(cost)
+			go m.YieldToWrites()
+			synctest.Wait()
+
+			m.cpu.mu.Lock()
+			defer m.cpu.mu.Unlock()
+			return m.cpu.queues.next() != nil
+		}
+
+		if waitsAfter(roundTime / 2) {
+			t.Error("a worker waits after half a round of writes")
+		}
+		if !waitsAfter(roundTime / 2) {
+			t.Error("a worker does not wait after a whole round of writes")
+		}
+		if left := m.writeCost.Load(); left != 0 {
+			t.Errorf("%d ns of writes count towards the next yield, want 0", left)
+		}
+	})
+}

@@ -56,6 +56,8 @@ type Manager struct {
 	pacing  atomic.Bool // see Pacer
 	starved atomic.Bool // an arrival or more important work has waited in vain since Watch last looked
 
+	writeCost atomic.Int64 // of the writes over QUIC since YieldToWrites last yielded, in nanoseconds
+
 	pressure atomic.Uint32 // a Pressure, set by the MemoryMonitor
 }
 

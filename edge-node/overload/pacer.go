@@ -21,3 +21,22 @@ func (p Pacer) AwaitWrite(cost time.Duration) {
 		m.cpu.wait(nil, slot{queue: writeQueue(Chat), cost: cost})
 	}
 }
+
+// NoteWrite counts a write for YieldToWrites.
+func (p Pacer) NoteWrite(cost time.Duration) {
+	if p.manager != nil {
+		p.manager.writeCost.Add(int64(cost))
+	}
+}
+
+// YieldToWrites waits for the next round if the recent writes over QUIC fill one. A worker that fans messages out calls it
+// between its tasks. Such writes cost the worker almost nothing, so it would otherwise wake a whole room's goroutines at once,
+// and acknowledgements would wait behind them. Pacing does not prevent that, because it begins only after seconds.
+func (m *Manager) YieldToWrites() {
+	if m == nil || m.writeCost.Load() < int64(roundTime) {
+		return
+	}
+
+	m.writeCost.Store(0)
+	m.Yield()
+}

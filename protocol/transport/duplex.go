@@ -139,13 +139,18 @@ const (
 	quicByteCost  = 10 * time.Nanosecond
 )
 
-// needsSlot reports whether the next write must wait for the Pacer. A reply need not: its request has had a scheduler slot.
-func (d *duplex) needsSlot() bool { return d.pacer != nil && d.pacer.Behind() && !d.asked.Load() }
+func costOfQUICWrite(size int) time.Duration { return quicWriteCost + quicByteCost*time.Duration(size) }
+
+// isPaced reports whether the next write concerns the Pacer. A reply does not: its request has had a scheduler slot.
+func (d *duplex) isPaced() bool { return d.pacer != nil && !d.asked.Load() }
+
+// needsSlot reports whether the next write must wait for the Pacer.
+func (d *duplex) needsSlot() bool { return d.isPaced() && d.pacer.Behind() }
 
 // awaitSlot waits until size bytes may be written.
 func (d *duplex) awaitSlot(size int) {
 	if d.needsSlot() {
-		d.pacer.AwaitWrite(quicWriteCost + quicByteCost*time.Duration(size))
+		d.pacer.AwaitWrite(costOfQUICWrite(size))
 	}
 }
 
@@ -156,6 +161,11 @@ const maxQueued = 16 << 10
 // writeNow queues all of b or nothing, without waiting, and returns the number of bytes queued. WebTransport streams
 // do not support this, so for them it returns 0. It also returns 0 on an error, which the following Write reports.
 func (d *duplex) writeNow(b []byte) int {
+	// Whether or not b is queued here, another goroutine does the work.
+	if d.isPaced() {
+		d.pacer.NoteWrite(costOfQUICWrite(len(b)))
+	}
+
 	out, ok := d.out.(interface{ TryWriteAll([]byte) error })
 	if !ok || d.queued+len(b) > maxQueued || d.needsSlot() || out.TryWriteAll(b) != nil {
 		return 0

@@ -92,6 +92,8 @@ type Pacer interface {
 	Behind() bool
 	// AwaitWrite waits for the slot of a write that needs about cost of CPU time.
 	AwaitWrite(cost time.Duration)
+	// NoteWrite says that the sender has left about cost of CPU time to other goroutines. It must not wait.
+	NoteWrite(cost time.Duration)
 }
 
 // SameHost in Options.Origins allows pages from the host name that the request was sent
