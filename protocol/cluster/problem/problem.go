@@ -51,9 +51,9 @@ func (e Item) String() string {
 	return e.Source + ": " + e.Cause
 }
 
-// Owner is the Source without what changes while the problem stays. Together with the kind, the region and the subject, it
-// tells a problem from all others.
-func (e Item) Owner() string {
+// owner is the Source without what changes while the problem stays. Public keeps examples for each owner, so that
+// many edges with one problem do not displace a core node's.
+func (e Item) owner() string {
 	role, _, _ := strings.Cut(e.Source, " ")
 	switch {
 	case role == "edge", role == "federation": // their pods get new names

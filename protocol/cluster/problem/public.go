@@ -60,7 +60,7 @@ func Public(st *rpc.ClusterStatusResponse, now time.Time) Page {
 
 	page := Page{Problems: []Item{}}
 	for _, item := range find(st, now, ofPublicSymptom) { // List would add the largest sender
-		g := group{item.Kind, item.Region, item.Owner(), item.Subject, item.Drill, item.Unreachable(), item.Ended}
+		g := group{item.Kind, item.Region, item.owner(), item.Subject, item.Drill, item.Unreachable(), item.Ended}
 		counts[g]++
 		if counts[g] <= maxExamples {
 			item.Cause = publicCause(item)
