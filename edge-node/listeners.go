@@ -230,7 +230,7 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 	if listener.kinds[0].UDP {
 		secure = l.gate.QUIC(secure)
 		options.Screen = l.gate.Screen()
-		options.Pacer = l.overload.Pacer()
+		options.Pacer = transport.CountingPacer(l.overload.Pacer()) // the conversion checks the optional method
 	}
 	options.Listen = func(ctx context.Context, _ string) (net.Listener, error) { return l.listenTCP(ctx, p, "tls") }
 	options.Close = l.closeFrame(listener.kinds[0].UDP)

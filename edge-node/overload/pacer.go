@@ -2,7 +2,7 @@ package overload
 
 import "time"
 
-// A Pacer makes writes over QUIC wait for scheduler slots. It implements transport.Pacer.
+// A Pacer makes writes over QUIC wait for scheduler slots. It implements transport.CountingPacer.
 //
 // Pacing begins when connected clients have to wait, and lasts while the writes themselves do. That can be long after the
 // overload, because each message to a large room fills their queue for a moment. So it is no sign of overload.

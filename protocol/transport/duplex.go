@@ -162,8 +162,8 @@ const maxQueued = 16 << 10
 // do not support this, so for them it returns 0. It also returns 0 on an error, which the following Write reports.
 func (d *duplex) writeNow(b []byte) int {
 	// Whether or not b is queued here, another goroutine does the work.
-	if d.isPaced() {
-		d.pacer.NoteWrite(costOfQUICWrite(len(b)))
+	if pacer, counts := d.pacer.(CountingPacer); counts && d.isPaced() {
+		pacer.NoteWrite(costOfQUICWrite(len(b)))
 	}
 
 	out, ok := d.out.(interface{ TryWriteAll([]byte) error })

@@ -69,7 +69,7 @@ type Options struct {
 	Meter *Meter
 	// Screen, if set, decides which connections ListenQUIC lets begin.
 	Screen Screen
-	// Pacer, if set, schedules the writes of QUIC and WebTransport connections.
+	// Pacer, if set, schedules the writes of QUIC and WebTransport connections. It may be a CountingPacer.
 	Pacer Pacer
 }
 
@@ -92,6 +92,11 @@ type Pacer interface {
 	Behind() bool
 	// AwaitWrite waits for the slot of a write that needs about cost of CPU time.
 	AwaitWrite(cost time.Duration)
+}
+
+// A CountingPacer is a Pacer that is also told of the writes that do not wait for a slot.
+type CountingPacer interface {
+	Pacer
 	// NoteWrite says that the sender has left about cost of CPU time to other goroutines. It must not wait.
 	NoteWrite(cost time.Duration)
 }
