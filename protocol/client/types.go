@@ -26,7 +26,7 @@ var (
 	// ErrUserChanged: the client has connected as another user, or Reconnect was called before any
 	// connection had named the user. So a publish or a call is not sent or repeated. For a publish
 	// it is returned together with ErrOutcomeUnknown or ErrNotSent.
-	ErrUserChanged = errors.New("client: the new token is for another user")
+	ErrUserChanged = errors.New("client: the new token may be for another user")
 	// ErrFull: Config.MaxPending publishes are waiting for a response.
 	ErrFull = errors.New("client: too many publishes pending; wait for some to complete")
 )
