@@ -33,7 +33,11 @@ func (e *ForkError) Error() string {
 	}
 
 	var text strings.Builder
-	text.WriteString(e.cause() + " Run the command again with one of these timelines:\n")
+	text.WriteString(e.cause())
+	if slices.ContainsFunc(newest, func(s *Source) bool { return s.archived }) {
+		text.WriteString(" Unpack the archive, because these names are those of its files.")
+	}
+	text.WriteString(" Run the command again with one of these timelines:\n")
 	for _, c := range e.candidates {
 		lines := c.describe()
 		for _, removal := range removalsIn(c.sources).missingFromAny(newest).Describe(maxDifferences) {

@@ -39,10 +39,11 @@ type Source struct {
 	Level       uint32         `json:"level"`
 	Shards      []*Part        `json:"shards"` // control first
 
-	address string            // of the node, for a directory
-	listed  bool              // whether it was found in a folder or an archive, rather than named by the operator
-	listing *location.Listing // of that folder; nil: unknown
-	notices []string          // the files in that folder that another copy of the cluster has left
+	address  string            // of the node, for a directory
+	listed   bool              // whether it was found in a folder or an archive, rather than named by the operator
+	listing  *location.Listing // of that folder; nil: unknown
+	archived bool              // see location.File.Archived
+	notices  []string          // the files in that folder that another copy of the cluster has left
 }
 
 type visitor = func(key, value []byte) error
@@ -116,11 +117,14 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 	first := len(all.List)
 	for _, file := range files {
 		err := all.addBackup(ctx, file)
-		if err != nil && len(files) > 1 { // it may be another cluster's, with another key
-			return fmt.Errorf("%s: %w\nTo do without this backup, name the files that you want, separated by commas", file.Name, err)
-		}
-		if err != nil {
+		switch {
+		case err == nil:
+		case len(files) == 1:
 			return fmt.Errorf("%s: %w", file.Name, err)
+		case file.Archived:
+			return fmt.Errorf("%s: %w\nTo do without this backup, unpack the archive, and name the files that you want, separated by commas", file.Name, err)
+		default: // it may be another cluster's, with another key
+			return fmt.Errorf("%s: %w\nTo do without this backup, name the files that you want, separated by commas", file.Name, err)
 		}
 	}
 	return all.addCopies(ctx, all.List[first:])
@@ -190,6 +194,7 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 	s.Name = file.Name
 	s.listed = file.Listed
 	s.listing = file.Listing
+	s.archived = file.Archived
 	all.List = append(all.List, s)
 	return nil
 }

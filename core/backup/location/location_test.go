@@ -139,12 +139,8 @@ func TestEncryptedBackupDetectsEveryChangedByte(t *testing.T) {
 }
 
 func TestPipeCarriesSeveralBackupsAsArchive(t *testing.T) {
-	var archive bytes.Buffer
-	w := tar.NewWriter(&archive)
-	if err := errors.Join(w.AddFS(fstest.MapFS{"d/a": {Data: []byte("one")}, "d/b": {Data: []byte("two")}}), w.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := contents(t, location.Pipe, &archive); got != "one two" {
+	archive := archiveOf(t, fstest.MapFS{"d/a": {Data: []byte("one")}, "d/b": {Data: []byte("two")}})
+	if got, err := contents(t, location.Pipe, bytes.NewReader(archive)); got != "one two" {
 		t.Error(got, err)
 	}
 	if _, err := contents(t, location.Pipe, strings.NewReader("")); err == nil {
@@ -152,20 +148,59 @@ func TestPipeCarriesSeveralBackupsAsArchive(t *testing.T) {
 	}
 }
 
-func TestArchiveOfAFolderKeepsItsMarksAndNotices(t *testing.T) {
-	const cluster = "3JY5GODH"
+func archiveOf(t *testing.T, files fstest.MapFS) []byte {
+	t.Helper()
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	err := w.AddFS(fstest.MapFS{
+	if err := errors.Join(w.AddFS(files), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return archive.Bytes()
+}
+
+func TestIncompleteArchiveIsRefused(t *testing.T) {
+	whole := archiveOf(t, fstest.MapFS{"a": {Data: []byte(backup.Magic + "one")}, "b": {Data: []byte(backup.Magic + "two")}})
+	scratch := t.TempDir()
+
+	// A tar archive has blocks of 512 bytes. These cuts are in contents, in padding, in headers, and between all of them.
+	for block := 512; block < len(whole); block += 512 {
+		for _, length := range []int{block, block + 1, block + 100} {
+			_, err := location.Find(t.Context(), location.Pipe, bytes.NewReader(whole[:length]), scratch, nil)
+			if err == nil || !strings.Contains(err.Error(), "standard input is incomplete") {
+				t.Errorf("%d of %d bytes: got the error %v, want one that calls the input incomplete", length, len(whole), err)
+			}
+		}
+	}
+}
+
+func TestArchiveOfAFolderMayHaveOtherFiles(t *testing.T) {
+	folder := fstest.MapFS{
+		"backups/barrage-all-20260501T020000Z-3JY5GODH.backup": {Data: []byte(backup.Magic + "nightly")},
+		"backups/renamed": {Data: []byte(backup.Magic + "renamed")},
+		"backups/._barrage-all-20260501T020000Z-3JY5GODH.backup": {Data: []byte("attributes from macOS")},
+		"backups/.barrage-123.partial":                           {Data: []byte(backup.Magic + "unfinished")},
+		"backups/SHA256SUMS":                                     {Data: []byte("sums")},
+
+		// A damaged backup must stop the restore.
+		"backups/barrage-settings-20260501T030000Z-3JY5GODH.backup": {Data: []byte("damaged")},
+	}
+
+	got, err := contents(t, location.Pipe, bytes.NewReader(archiveOf(t, folder)))
+
+	if want := "nightly damaged renamed"; got != want || err != nil {
+		t.Errorf("got the backups %q and the error %v, want %q", got, err, want)
+	}
+}
+
+func TestArchiveOfAFolderKeepsItsMarksAndNotices(t *testing.T) {
+	const cluster = "3JY5GODH"
+	archive := archiveOf(t, fstest.MapFS{
 		"backups/.barrage-all-20260501T020000Z-3JY5GODH.1207-5f0c2a9be1d4c377-QX4T7BNM2K-43200.mark": {},
 		"backups/barrage-all-20260501T020000Z-3JY5GODH.backup":                                       {Data: []byte(backup.Magic)},
 		"backups/barrage-fork-3JY5GODH-1207-0000000000000001.txt":                                    {Data: []byte("another copy")},
 	})
-	if err = errors.Join(err, w.Close()); err != nil {
-		t.Fatal(err)
-	}
 
-	files, err := location.Find(t.Context(), location.Pipe, &archive, t.TempDir(), nil)
+	files, err := location.Find(t.Context(), location.Pipe, bytes.NewReader(archive), t.TempDir(), nil)
 	if err != nil || len(files) != 1 {
 		t.Fatalf("got the files %v and the error %v, want only the backup", files, err)
 	}

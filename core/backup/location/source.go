@@ -1,26 +1,15 @@
 package location
 
 import (
-	"archive/tar"
 	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path"
-	"strings"
 
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
-)
-
-// The PAX records of a backup in a tar archive.
-const (
-	// NamedRecord marks the backup as named by the operator. See File.Listed.
-	NamedRecord = "BARRAGE.named"
-	// ListingRecord has the Listing.Summary of the place where the backup was found.
-	ListingRecord = "BARRAGE.listing"
 )
 
 // A File is a backup that can be read several times.
@@ -30,6 +19,8 @@ type File struct {
 	Listed bool
 	// Listing has the other files of that folder or prefix; nil: unknown.
 	Listing *Listing
+	// Archived says that the backup is in an archive that the operator has made, so its Name is not a path.
+	Archived bool
 
 	path string
 }
@@ -77,65 +68,29 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string, net
 	return spool(name, f, scratch)
 }
 
-// spool copies a backup, or each file of a tar archive, into scratch.
-func spool(name string, from io.Reader, scratch string) (files []File, _ error) {
-	add := func(file File, from io.Reader) error {
-		f, err := os.CreateTemp(scratch, "backup")
-		if err != nil {
-			return err
-		}
-		file.path = f.Name()
-		files = append(files, file)
-		_, err = io.Copy(f, from)
-		return errors.Join(err, f.Close())
-	}
-
+// spool copies a backup, or the backups of a tar archive, into scratch.
+func spool(name string, from io.Reader, scratch string) ([]File, error) {
 	r := bufio.NewReader(from)
-	if begins(r, backup.Magic) || begins(r, ageMagic) {
-		err := add(File{Name: name}, r)
-		return files, err
+	if !begins(r, backup.Magic) && !begins(r, ageMagic) {
+		return unpack(name, r, scratch)
 	}
 
-	archive := tar.NewReader(r)
-	listings := map[string]*Listing{} // by their summaries, so that the files of one location share theirs
-	var marksAndNotices []string      // an archive of a whole folder has them as files
-	for {
-		h, err := archive.Next()
-		switch {
-		case errors.Is(err, io.EOF) && len(files) > 0:
-			listTogether(files, marksAndNotices)
-			return files, nil
-		case err != nil:
-			return nil, fmt.Errorf("%s has neither a backup nor a whole tar archive of backups", name)
-		case markName.MatchString(path.Base(h.Name)), noticeName.MatchString(path.Base(h.Name)):
-			marksAndNotices = append(marksAndNotices, path.Base(h.Name))
-		case h.Typeflag == tar.TypeReg:
-			// The name will be printed, so its control characters are escaped.
-			file := File{Name: strings.Trim(fmt.Sprintf("%q", h.Name), `"`), Listed: h.PAXRecords[NamedRecord] == ""}
-			if summary := h.PAXRecords[ListingRecord]; summary != "" {
-				if listings[summary] == nil {
-					listings[summary] = &Listing{names: strings.Fields(summary)}
-				}
-				file.Listing = listings[summary]
-			}
-			if err := add(file, archive); err != nil {
-				return nil, err
-			}
-		}
+	path, err := copyInto(scratch, r)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
+	return []File{{Name: name, path: path}}, nil
 }
 
-// listTogether gives the backups of an archive the listing that their folder had, so that a restore notices a clone.
-func listTogether(files []File, marksAndNotices []string) {
-	if len(marksAndNotices) == 0 {
-		return
+// copyInto creates a file in scratch, and returns its path.
+func copyInto(scratch string, from io.Reader) (string, error) {
+	f, err := os.CreateTemp(scratch, "backup")
+	if err != nil {
+		return "", err
 	}
 
-	listing := &Listing{names: marksAndNotices}
-	for i, file := range files {
-		listing.names = append(listing.names, path.Base(file.Name))
-		files[i].Listing = listing
-	}
+	_, err = io.Copy(f, from)
+	return f.Name(), errors.Join(err, f.Close())
 }
 
 // Open returns the content, decrypted if necessary.
