@@ -146,7 +146,7 @@ func (obs *observer) read(ctx context.Context, row *ClusterStatus, moved []rollo
 		}
 	} else {
 		reading.Before = obs.undoneBaseline(wave, row.Cluster)
-		reading.Withdrawn = obs.withdrawnBaseline()
+		reading.Withdrawn, reading.WithdrawnFor = obs.withdrawnAttempt()
 	}
 
 	if !row.Known {
@@ -186,11 +186,11 @@ func (obs *observer) undoneBaseline(wave int, cluster string) string {
 // aftermath is how long the harm of a withdrawn attempt may outlast its rollback, as a backlog does.
 const aftermath = 10 * time.Minute
 
-// withdrawnBaseline returns the baseline of the attempt that is about to be repeated, during its aftermath.
-func (obs *observer) withdrawnBaseline() string {
+// withdrawnAttempt describes the attempt that is about to be repeated, during its aftermath.
+func (obs *observer) withdrawnAttempt() (baseline, evidence string) {
 	records, _ := obs.repo.Rollouts() // the step reports the error
 	if len(records) == 0 || !records[0].Retried || time.Since(records[0].Updated) > aftermath {
-		return ""
+		return "", ""
 	}
-	return records[0].Moved[0].Before
+	return records[0].Moved[0].Before, records[0].Evidence
 }

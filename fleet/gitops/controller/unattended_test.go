@@ -178,11 +178,15 @@ func TestOlderProblemThatFlapsStopsNoGoodChange(t *testing.T) {
 	slowDisk := func(node string) problem.Item {
 		return problem.Item{Kind: problem.DiskSlow, Region: "eu", Source: "core node " + node}
 	}
+	wordList := func(name string) problem.Item {
+		return problem.Item{Kind: problem.FilterRefused, Region: "us", Source: "edge e1", Subject: "word list " + name}
+	}
 
 	// Each list lasts for three minutes.
 	for name, cycle := range map[string][][]problem.Item{
 		"one backlog stays, and another flaps": {{a, b}, {a}},
 		"two backlogs take turns":              {{a}, {b}},
+		"the same in a later wave's region":    {{wordList("a")}, {wordList("b")}},
 		"a slow disk moves":                    {{slowDisk("eu-0")}, {slowDisk("eu-1")}, {slowDisk("eu-2")}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -201,6 +205,54 @@ func TestOlderProblemThatFlapsStopsNoGoodChange(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestProblemThatAnEarlierWaveCausedIsNotOlder(t *testing.T) {
+	need.Tier(t, need.Slow)
+	wordList := func(name string) problem.Item {
+		return problem.Item{Kind: problem.FilterRefused, Region: "us", Source: "edge e1", Subject: "word list " + name}
+	}
+
+	leaveAlone(t, func(u *unattended, d draft) {
+		// The image harms us for two minutes from eu, and for good once it runs there.
+		var soakBegan time.Time
+		u.editReading = func(reading *gate.Reading) {
+			if soakBegan.IsZero() && strings.Contains(u.waits, "soaking") {
+				soakBegan = time.Now()
+			}
+
+			reading.Problems = append(reading.Problems, wordList("old"))
+			if u.clusters[us].runs.image == d.image || time.Since(soakBegan) < 2*time.Minute {
+				reading.Problems = append(reading.Problems, wordList("en"))
+			}
+		}
+
+		u.merge(d)
+		u.pass(2 * time.Hour)
+
+		u.wantCommits("for wave 2", 2)
+		u.wantCommits("for wave 3", 0)
+	})
+}
+
+func TestUnrelatedProblemDelaysNoSecondAttempt(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.editReading = func(reading *gate.Reading) {
+			reading.Problems = append(reading.Problems, problem.Item{Kind: problem.CertificateExpires, Subject: "public certificate"})
+			if u.clusters[eu].runs.image == d.image {
+				reading.Problems = append(reading.Problems, problem.Item{Kind: problem.WebhookBehind, Subject: "webhook shop"})
+			}
+			if strings.Contains(u.waits, "come and go") {
+				t.Fatalf("the rollout waits: %s", u.waits)
+			}
+		}
+
+		u.merge(d)
+		u.pass(time.Hour)
+
+		u.wantCommits("for wave 1", 2)
+	})
 }
 
 func TestUnreachableEarlierWaveHidesNoProblem(t *testing.T) {

@@ -57,18 +57,21 @@ func (b *baseline) had(key string, found *trouble) bool {
 }
 
 // noteOlderCases remembers the cases that a cluster has without the change. One that flaps may be absent when the wave begins.
-func (h *history) noteOlderCases(now time.Time) {
-	runsChange := h.Phase != Unchanged || h.Before != ""
-	if runsChange || h.elapsed > baselineLength {
+// Nothing is learned while any cluster runs the change, because it can harm other regions through core.
+func (h *history) noteOlderCases(now time.Time, isChangeRunning bool) {
+	if h.runsChange() || h.elapsed > baselineLength {
 		h.unchangedSince = time.Time{}
-		h.olderCases = nil
+		h.olderCases = map[string]bool{}
 	}
-	if runsChange || h.Problems == nil {
+	if isChangeRunning {
+		h.unchangedSince = time.Time{}
+		return
+	}
+	if h.Problems == nil {
 		return
 	}
 	if h.unchangedSince.IsZero() {
 		h.unchangedSince = now
-		h.olderCases = map[string]bool{}
 	}
 
 	withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]
@@ -84,10 +87,29 @@ func (h *history) noteOlderCases(now time.Time) {
 		// What began before the rollback ended may be the withdrawn attempt's doing.
 		beganAtMs := earliestMs(found.since.UnixMilli(), found.causedAtMs)
 		mayBeAftermath := withdrawn != nil && beganAtMs <= h.unchangedSince.UnixMilli()
-		if found.caseOf != "" && found.isOlder() && !mayBeAftermath {
+
+		// Only what would have stopped the change can excuse it.
+		if found.caseOf != "" && found.lasted >= found.patience && !mayBeAftermath {
 			h.olderCases[key] = true
 		}
 	}
+}
+
+// watchOldVersion says why the next attempt must wait, if a new case of an older kind has stopped the last one. Only time shows
+// whether the old version gets that case too. All waves wait, because nothing is learned once the first has moved.
+func (h *history) watchOldVersion() string {
+	withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]
+	if withdrawn == nil || h.runsChange() {
+		return ""
+	}
+
+	for _, key := range h.troubles.keys() {
+		found := h.troubles.byKey[key]
+		if hasSubject(key) && slices.Contains(withdrawn.Problems, found.caseOf) && strings.Contains(h.WithdrawnFor, listedAs(found.kind)) {
+			return "checking which problems come and go without the change: " + found.text
+		}
+	}
+	return ""
 }
 
 // olderTroubles returns the keys of the present troubles and of the remembered cases, sorted.
@@ -120,9 +142,6 @@ func (h *history) baselineMissing() string {
 			return "checking whether this is older than the change: " + found.text
 		case withdrawn != nil && !withdrawn.had(key, found):
 			return "checking whether this ends without the change: " + found.text
-		case withdrawn != nil && hasSubject(key) && slices.Contains(withdrawn.Problems, found.caseOf):
-			// Another case of this kind may have stopped the attempt. Only time shows whether the old version gets it too.
-			return "checking which problems come and go without the change: " + found.text
 		}
 	}
 	if h.users > 0 && h.newest().at.Sub(h.began) < minBaseline {

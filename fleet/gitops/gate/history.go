@@ -38,8 +38,8 @@ type history struct {
 	symptoms   map[experience.Symptom]persistence
 	troubles   troubles
 
-	unchangedSince time.Time       // since when it has been watched without a change; zero: it runs one
-	olderCases     map[string]bool // the keys of the cases that it has had in that time
+	unchangedSince time.Time       // since when it has been watched while no cluster runs a change; zero: one does
+	olderCases     map[string]bool // the keys of the cases that it has had at such times
 }
 
 // A point has what the cluster's edges had counted by a time, since the history began.
@@ -92,7 +92,6 @@ func (h *history) add(now time.Time, reading Reading, canaries int) {
 	h.elapsed = now.Sub(h.newest().at)
 	h.unreadable.update(reading.Err != nil, h.elapsed, olderAfter)
 	h.troubles.add(now, h.elapsed, reading)
-	h.noteOlderCases(now)
 
 	// A drained region sends away its users and the canary, so only its symptoms are left to judge.
 	h.drained = false

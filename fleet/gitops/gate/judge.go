@@ -6,7 +6,9 @@
 package gate
 
 import (
+	"cmp"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/experience"
@@ -47,8 +49,9 @@ type Reading struct {
 	// that is being rolled back, and keeps that change's baseline.
 	Before string
 	// Withdrawn is the Verdict.Before of an attempt that has just been withdrawn. Problems that it lacks may be that attempt's aftermath.
-	Withdrawn string
-	Hurry     bool // the rollout goes back, so an older problem does not pause it
+	Withdrawn    string
+	WithdrawnFor string // the evidence against that attempt
+	Hurry        bool   // the rollout goes back, so an older problem does not pause it
 
 	Passed     bool // a later wave has moved, which a new Judge could not know
 	ChangesAPI bool // Commit gives back ends another route to the server API
@@ -63,6 +66,8 @@ type Reading struct {
 	Problems []problem.Item      // of the whole service; nil: they could not be read, or its release does not serve them
 	Restarts map[string]Restarts // by an id that no other pod has
 }
+
+func (r Reading) runsChange() bool { return r.Phase != Unchanged || r.Before != "" }
 
 // A Verdict is the result for one cluster. It converts to rollout.Gate.
 type Verdict struct {
@@ -114,6 +119,11 @@ type round struct {
 func (j *Judge) Observe(now time.Time, readings []Reading, canary CanaryFunc) map[string]Verdict {
 	r := j.record(now, readings, canary)
 
+	var watching string
+	for _, reading := range readings {
+		watching = cmp.Or(watching, j.histories[reading.Cluster].watchOldVersion())
+	}
+
 	verdicts := map[string]Verdict{}
 	before := r.baselines(readings, j.histories)
 	for _, reading := range readings {
@@ -125,7 +135,7 @@ func (j *Judge) Observe(now time.Time, readings []Reading, canary CanaryFunc) ma
 
 		switch {
 		case reading.Phase == Unchanged:
-			verdicts[reading.Cluster] = Verdict{BlockedBy: h.baselineMissing(), Before: before}
+			verdicts[reading.Cluster] = Verdict{BlockedBy: cmp.Or(h.baselineMissing(), watching), Before: before}
 		case t == nil && reading.Phase == Updating:
 			// While pods are being replaced, errors of clients say nothing about the change.
 		case t == nil:
@@ -151,11 +161,13 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 
 	r := &round{now: now, canary: canary, controls: map[string][]*history{}}
 	changedRegions := map[string]bool{}
+	isChangeRunning := slices.ContainsFunc(readings, Reading.runsChange)
 	for _, reading := range readings {
 		if j.histories[reading.Cluster] == nil {
-			j.histories[reading.Cluster] = &history{}
+			j.histories[reading.Cluster] = &history{olderCases: map[string]bool{}}
 		}
 		j.histories[reading.Cluster].add(now, reading, canary(reading.Region, now).Connections)
+		j.histories[reading.Cluster].noteOlderCases(now, isChangeRunning)
 
 		if reading.Phase != Unchanged {
 			changedRegions[reading.Region] = true

@@ -41,7 +41,8 @@ type Restarts struct {
 type trouble struct {
 	persistence
 
-	caseOf   string // the key of its kind; empty: it is no case
+	kind     problem.Kind // empty for restarts
+	caseOf   string       // the key of its kind; empty: it is no case
 	text     string
 	patience time.Duration
 	since    time.Time
@@ -103,7 +104,7 @@ func findListed(reading Reading) map[string]*trouble {
 	add := func(key, caseOf string, item problem.Item) {
 		if known := found[key]; known == nil || known.isSilence {
 			found[key] = &trouble{
-				caseOf: caseOf, text: fmt.Sprintf("status lists %s: %s", item.Kind, item), patience: problemPatience,
+				kind: item.Kind, caseOf: caseOf, text: listedAs(item.Kind) + item.String(), patience: problemPatience,
 				isListed: true, isListedLate: isListedLate(item.Kind), isEverywhere: item.Region == "", isSilence: item.Unreachable(),
 			}
 		}
@@ -129,6 +130,9 @@ func findListed(reading Reading) map[string]*trouble {
 	}
 	return found
 }
+
+// listedAs returns how the text of a listed problem begins.
+func listedAs(kind problem.Kind) string { return "status lists " + string(kind) + ": " }
 
 // keySeparator joins the key of a case, as in "filter-refused|edge|word list en".
 const keySeparator = "|"

@@ -239,7 +239,7 @@ func TestSecondAttemptRemembersCasesOfTheOldVersion(t *testing.T) {
 		"it begins without the change":       {subject: "webhook b", from: time.Minute, until: 3 * time.Minute, isOlder: true},
 		"it outlasts the rollback":           {subject: "webhook b", until: 3 * time.Minute},
 		"the attempt caused it, listed late": {subject: "webhook b", from: time.Minute, until: 3 * time.Minute, sinceMs: rolledBack.Add(-time.Minute).UnixMilli()},
-		"it is listed for a moment":          {subject: "webhook b", from: time.Minute, until: time.Minute + 2*every},
+		"it is too short to stop a change":   {subject: "webhook b", from: time.Minute, until: time.Minute + 70*time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var judge gate.Judge
