@@ -269,6 +269,7 @@ for (const [how, want, render] of [
   ["changes the text part", "a secret", (content) => void maskText(content)],
   ["returns the changed text part", "a secret", maskText],
   ["wraps the changed text part", "a secret", (content) => div("12:30", maskText(content))],
+  ["empties the text part", "", (content) => content.querySelector("[part~=text]").replaceChildren(" ")],
   ["draws later", "he dies", drawLater],
   ["draws later in the text part", "he dies", (content) => content.querySelector("[part~=text]").replaceChildren(drawLater())],
   ["draws in shadow DOM", "he dies", drawInShadow],
@@ -286,8 +287,8 @@ for (const [how, want, render] of [
 
     const withoutIsolates = (text) => text.replace(/[\u2066-\u2069]/g, "").trim();
     assert.deepEqual([textOf(chat, "reply"), textOf(chat, "ticker"), announcer.textContent].map(withoutIsolates), [
-      `Replying to eve: ${want}`,
-      `eve ${want}`,
+      `Replying to eve: ${want}`.trim(),
+      `eve ${want}`.trim(),
       `Highlighted, eve: ${want}. bob: no way`,
     ]);
   });
@@ -494,7 +495,7 @@ test("Undo keeps what a colleague has given since", async (t) => {
   await until(() => buttonOf(chat, "Undo"));
   await asMax.moderate({ action: "mute", user: "eve", reason: "threats", for: 3_600_000 });
   buttonOf(chat, "Undo").click();
-  await until(() => textOf(chat, "notice").includes("Somebody else"));
+  await until(() => textOf(chat, "notice").includes("timed out or banned again"));
 
   const reasons = await Array.fromAsync(asMax.sanctions(), ({ reason }) => reason);
   assert.deepEqual(reasons, ["threats"]);

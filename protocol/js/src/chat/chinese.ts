@@ -129,7 +129,7 @@ export const chinese: Strings = {
   userTimedOut: "已将 {name} 禁言 {duration}。",
   userBanned: "已封禁 {name}。",
   keptLonger: "{name} 已有更长的禁言或封禁，保持不变。",
-  replacedSince: "其他人随后已禁言或封禁 {name}，该处罚保持不变。",
+  replacedSince: "{name} 随后又被禁言或封禁，该处罚保持不变。",
   recentMessages: "最近发言",
   messagesOf: "{name} 的最近发言",
   noMessages: "没有找到消息。",

@@ -8,7 +8,8 @@ export type Badge = string | { readonly label: string; readonly url?: string };
 
 /**
  * Draws a message. `content` is what the element would show, and may be changed or wrapped. Return the node or text to show
- * instead, `undefined` to show `content`, or `null` to leave the message out.
+ * instead, `undefined` to show `content`, or `null` to leave the message out. It is called several times for a message, so it
+ * must return a new node each time.
  */
 export type RenderMessage = (message: Entry, content: HTMLElement) => Node | string | null | undefined;
 

@@ -136,7 +136,7 @@ export const english = {
   userTimedOut: "{name} is timed out for {duration}.",
   userBanned: "{name} is banned.",
   keptLonger: "{name} already has a longer timeout or ban, which stays.",
-  replacedSince: "Somebody else has since timed out or banned {name}. That stays.",
+  replacedSince: "{name} has since been timed out or banned again. That stays.",
   recentMessages: "Recent messages",
   messagesOf: "Recent messages from {name}",
   noMessages: "No messages found.",

@@ -130,8 +130,11 @@ export function plainText(context: Context, message: Message): string | undefine
 
   // The hook may return any node, and only an element has both methods.
   const node = content as Partial<Element>;
-  const part = node.matches?.("[part~=text]") ? content : node.querySelector?.("[part~=text]");
-  return (part && textWithEmotes(part).trim()) || message.text;
+  const part = node.matches?.("[part~=text]") ? node : node.querySelector?.("[part~=text]");
+  if (!part) return message.text;
+
+  // A word filter may leave nothing. But an element without text has yet to be drawn, or draws in shadow DOM.
+  return textWithEmotes(part as Element).trim() || (part.firstElementChild ? message.text : "");
 }
 
 function textWithEmotes(node: Node): string {
