@@ -23,6 +23,7 @@ type observer struct {
 
 	judge        *gate.Judge    // nil: no gate is evaluated
 	repo         *rollout.Repo  // set with judge
+	version      string         // that is to be rolled out; set with judge
 	canaryConfig *canary.Config // nil: no wave wants a canary
 	canary       *canary.Canary // nil while no wave has moved
 
@@ -146,7 +147,7 @@ func (obs *observer) read(ctx context.Context, row *ClusterStatus, moved []rollo
 		}
 	} else {
 		reading.Before = obs.undoneBaseline(wave, row.Cluster)
-		reading.Withdrawn, reading.WithdrawnFor = obs.withdrawnAttempt()
+		reading.Withdrawn, reading.RepeatsAfter = obs.withdrawnAttempt()
 	}
 
 	if !row.Known {
@@ -186,11 +187,16 @@ func (obs *observer) undoneBaseline(wave int, cluster string) string {
 // aftermath is how long the harm of a withdrawn attempt may outlast its rollback, as a backlog does.
 const aftermath = 10 * time.Minute
 
-// withdrawnAttempt describes the attempt that is about to be repeated, during its aftermath.
-func (obs *observer) withdrawnAttempt() (baseline, evidence string) {
+// withdrawnAttempt returns gate.Reading.Withdrawn and gate.Reading.RepeatsAfter, during the aftermath of an attempt.
+func (obs *observer) withdrawnAttempt() (baseline, repeatsAfter string) {
 	records, _ := obs.repo.Rollouts() // the step reports the error
 	if len(records) == 0 || !records[0].Retried || time.Since(records[0].Updated) > aftermath {
 		return "", ""
 	}
-	return records[0].Moved[0].Before, records[0].Evidence
+
+	last := records[0]
+	if last.Version == obs.version && !last.UnderWay() {
+		repeatsAfter = last.Evidence
+	}
+	return last.Moved[0].Before, repeatsAfter
 }

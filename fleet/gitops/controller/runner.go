@@ -211,6 +211,7 @@ func (r *Runner) prepare(ctx context.Context) error {
 		if r.continues() && r.Options.rendersAsBegun(r.Repo, r.job.Version) {
 			r.job.Version = r.Repo.Unfinished().Version
 		}
+		r.observer.version = r.job.Version
 	}
 
 	r.plan = plan

@@ -187,6 +187,8 @@ func TestOlderProblemThatFlapsStopsNoGoodChange(t *testing.T) {
 		"one backlog stays, and another flaps": {{a, b}, {a}},
 		"two backlogs take turns":              {{a}, {b}},
 		"the same in a later wave's region":    {{wordList("a")}, {wordList("b")}},
+		"a backlog comes and goes":             {{a}, {}},
+		"two backlogs take turns with a gap":   {{a}, {b}, {}},
 		"a slow disk moves":                    {{slowDisk("eu-0")}, {slowDisk("eu-1")}, {slowDisk("eu-2")}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -235,22 +237,29 @@ func TestProblemThatAnEarlierWaveCausedIsNotOlder(t *testing.T) {
 	})
 }
 
-func TestUnrelatedProblemDelaysNoSecondAttempt(t *testing.T) {
+func TestOldVersionIsWatchedOnlyBeforeARepetition(t *testing.T) {
 	need.Tier(t, need.Slow)
 	leaveAlone(t, func(u *unattended, d draft) {
+		badImage := d.image
 		u.editReading = func(reading *gate.Reading) {
-			reading.Problems = append(reading.Problems, problem.Item{Kind: problem.CertificateExpires, Subject: "public certificate"})
-			if u.clusters[eu].runs.image == d.image {
+			reading.Problems = append(reading.Problems, problem.Item{Kind: problem.WebhookBehind, Subject: "webhook archive"})
+			if u.clusters[eu].runs.image == badImage {
 				reading.Problems = append(reading.Problems, problem.Item{Kind: problem.WebhookBehind, Subject: "webhook shop"})
-			}
-			if strings.Contains(u.waits, "come and go") {
-				t.Fatalf("the rollout waits: %s", u.waits)
 			}
 		}
 
+		// The rollback does not wait for the watch.
 		u.merge(d)
-		u.pass(time.Hour)
+		u.pass(9 * time.Minute)
+		u.wantCommits("was withdrawn", 1)
+		if !strings.Contains(u.waits, "come and go") {
+			t.Errorf("the second attempt waits for %q, want it to watch the old version", u.waits)
+		}
 
+		// Neither does a fix.
+		d.image = u.newImage("")
+		u.merge(d)
+		u.pass(3 * time.Minute)
 		u.wantCommits("for wave 1", 2)
 	})
 }

@@ -74,42 +74,17 @@ func (h *history) noteOlderCases(now time.Time, isChangeRunning bool) {
 		h.unchangedSince = now
 	}
 
-	withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]
-	if withdrawn != nil {
-		for _, key := range withdrawn.Problems {
-			if strings.Contains(key, keySeparator) {
-				h.olderCases[key] = true
-			}
-		}
-	}
-
 	for key, found := range h.troubles.byKey {
 		// What began before the rollback ended may be the withdrawn attempt's doing.
 		beganAtMs := earliestMs(found.since.UnixMilli(), found.causedAtMs)
-		mayBeAftermath := withdrawn != nil && beganAtMs <= h.unchangedSince.UnixMilli()
+		mayBeAftermath := h.Withdrawn != "" && beganAtMs <= h.unchangedSince.UnixMilli()
 
 		// Only what would have stopped the change can excuse it.
 		if found.caseOf != "" && found.lasted >= found.patience && !mayBeAftermath {
 			h.olderCases[key] = true
+			h.olderCases[found.caseOf] = true
 		}
 	}
-}
-
-// watchOldVersion says why the next attempt must wait, if a new case of an older kind has stopped the last one. Only time shows
-// whether the old version gets that case too. All waves wait, because nothing is learned once the first has moved.
-func (h *history) watchOldVersion() string {
-	withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]
-	if withdrawn == nil || h.runsChange() {
-		return ""
-	}
-
-	for _, key := range h.troubles.keys() {
-		found := h.troubles.byKey[key]
-		if hasSubject(key) && slices.Contains(withdrawn.Problems, found.caseOf) && strings.Contains(h.WithdrawnFor, listedAs(found.kind)) {
-			return "checking which problems come and go without the change: " + found.text
-		}
-	}
-	return ""
 }
 
 // olderTroubles returns the keys of the present troubles and of the remembered cases, sorted.
@@ -143,6 +118,9 @@ func (h *history) baselineMissing() string {
 		case withdrawn != nil && !withdrawn.had(key, found):
 			return "checking whether this ends without the change: " + found.text
 		}
+	}
+	if strings.Contains(h.RepeatsAfter, listedPrefix) {
+		return "checking which problems come and go without the change"
 	}
 	if h.users > 0 && h.newest().at.Sub(h.began) < minBaseline {
 		return "measuring the service before the change"

@@ -39,7 +39,7 @@ type history struct {
 	troubles   troubles
 
 	unchangedSince time.Time       // since when it has been watched while no cluster runs a change; zero: one does
-	olderCases     map[string]bool // the keys of the cases that it has had at such times
+	olderCases     map[string]bool // the keys of the cases that it has had at such times, and of their kinds
 }
 
 // A point has what the cluster's edges had counted by a time, since the history began.

@@ -6,7 +6,6 @@
 package gate
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"time"
@@ -49,9 +48,12 @@ type Reading struct {
 	// that is being rolled back, and keeps that change's baseline.
 	Before string
 	// Withdrawn is the Verdict.Before of an attempt that has just been withdrawn. Problems that it lacks may be that attempt's aftermath.
-	Withdrawn    string
-	WithdrawnFor string // the evidence against that attempt
-	Hurry        bool   // the rollout goes back, so an older problem does not pause it
+	Withdrawn string
+	// RepeatsAfter is the evidence against that attempt, if it is rolled back and its version is next. If that names a listed
+	// problem, the wave waits while this is set, because only time shows whether the old version gets the problem too.
+	RepeatsAfter string
+
+	Hurry bool // the rollout goes back, so an older problem does not pause it
 
 	Passed     bool // a later wave has moved, which a new Judge could not know
 	ChangesAPI bool // Commit gives back ends another route to the server API
@@ -119,11 +121,6 @@ type round struct {
 func (j *Judge) Observe(now time.Time, readings []Reading, canary CanaryFunc) map[string]Verdict {
 	r := j.record(now, readings, canary)
 
-	var watching string
-	for _, reading := range readings {
-		watching = cmp.Or(watching, j.histories[reading.Cluster].watchOldVersion())
-	}
-
 	verdicts := map[string]Verdict{}
 	before := r.baselines(readings, j.histories)
 	for _, reading := range readings {
@@ -135,7 +132,7 @@ func (j *Judge) Observe(now time.Time, readings []Reading, canary CanaryFunc) ma
 
 		switch {
 		case reading.Phase == Unchanged:
-			verdicts[reading.Cluster] = Verdict{BlockedBy: cmp.Or(h.baselineMissing(), watching), Before: before}
+			verdicts[reading.Cluster] = Verdict{BlockedBy: h.baselineMissing(), Before: before}
 		case t == nil && reading.Phase == Updating:
 			// While pods are being replaced, errors of clients say nothing about the change.
 		case t == nil:

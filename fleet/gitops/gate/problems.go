@@ -41,8 +41,7 @@ type Restarts struct {
 type trouble struct {
 	persistence
 
-	kind     problem.Kind // empty for restarts
-	caseOf   string       // the key of its kind; empty: it is no case
+	caseOf   string // the key of its kind; empty: it is no case
 	text     string
 	patience time.Duration
 	since    time.Time
@@ -104,7 +103,7 @@ func findListed(reading Reading) map[string]*trouble {
 	add := func(key, caseOf string, item problem.Item) {
 		if known := found[key]; known == nil || known.isSilence {
 			found[key] = &trouble{
-				kind: item.Kind, caseOf: caseOf, text: listedAs(item.Kind) + item.String(), patience: problemPatience,
+				caseOf: caseOf, text: fmt.Sprintf("%s%s: %s", listedPrefix, item.Kind, item), patience: problemPatience,
 				isListed: true, isListedLate: isListedLate(item.Kind), isEverywhere: item.Region == "", isSilence: item.Unreachable(),
 			}
 		}
@@ -131,16 +130,11 @@ func findListed(reading Reading) map[string]*trouble {
 	return found
 }
 
-// listedAs returns how the text of a listed problem begins.
-func listedAs(kind problem.Kind) string { return "status lists " + string(kind) + ": " }
+// listedPrefix begins the text of a listed problem. The evidence in Git has it too.
+const listedPrefix = "status lists "
 
 // keySeparator joins the key of a case, as in "filter-refused|edge|word list en".
 const keySeparator = "|"
-
-// hasSubject reports whether a key is that of a case with a subject.
-func hasSubject(key string) bool {
-	return strings.Contains(key, keySeparator) && !strings.HasSuffix(key, keySeparator)
-}
 
 // mayBeSame reports whether two keys can mean the same trouble. Older releases name no subject, so a case without one stands for any.
 func mayBeSame(a, b string) bool {

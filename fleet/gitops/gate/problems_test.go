@@ -226,7 +226,7 @@ func TestSecondAttemptWaitsOnlyForAftermath(t *testing.T) {
 }
 
 func TestSecondAttemptRemembersCasesOfTheOldVersion(t *testing.T) {
-	const withdrawn = `{"eu":{"at_ms":1000,"listed":true,"problems":["webhook-behind everywhere","webhook-behind everywhere||webhook a"]}}`
+	const withdrawn = `{"eu":{"at_ms":1000,"listed":true}}`
 	rolledBack := time.Unix(1e9, 0)
 
 	for name, c := range map[string]struct {
@@ -235,7 +235,6 @@ func TestSecondAttemptRemembersCasesOfTheOldVersion(t *testing.T) {
 		sinceMs     int64
 		isOlder     bool
 	}{
-		"the first baseline had it":          {subject: "webhook a", isOlder: true},
 		"it begins without the change":       {subject: "webhook b", from: time.Minute, until: 3 * time.Minute, isOlder: true},
 		"it outlasts the rollback":           {subject: "webhook b", until: 3 * time.Minute},
 		"the attempt caused it, listed late": {subject: "webhook b", from: time.Minute, until: 3 * time.Minute, sinceMs: rolledBack.Add(-time.Minute).UnixMilli()},
