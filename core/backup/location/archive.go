@@ -38,6 +38,8 @@ func unpack(name string, from io.Reader, scratch string) (files []File, _ error)
 		case markName.MatchString(path.Base(h.Name)), noticeName.MatchString(path.Base(h.Name)):
 			marksAndNotices = append(marksAndNotices, path.Base(h.Name))
 			continue
+		case h.Typeflag == tar.TypeSymlink && IsBackupName(path.Base(h.Name)):
+			return nil, fmt.Errorf("the archive in %s has only a symbolic link for %q; create it with tar --dereference", name, h.Name)
 		case h.Typeflag != tar.TypeReg:
 			continue
 		}
@@ -82,17 +84,19 @@ func archiveError(name string, err error) error {
 	return fmt.Errorf("read the archive in %s: %w", name, err)
 }
 
-// withoutOtherFiles leaves out what a restore from the folder would not take for a backup either, such as checksums and
-// unfinished files. In an archive that is not of such a folder, every file must be a backup.
+// withoutOtherFiles leaves out what else a folder of backups may have, such as checksums and unfinished files. A visible file with
+// ".backup" in its name stays, so that a damaged or compressed backup stops the restore. In an archive that is not of such a
+// folder, every file must be a backup.
 func withoutOtherFiles(files []File) []File {
-	hasBackupName := func(f File) bool { return IsBackupName(path.Base(f.Name)) }
-	if !slices.ContainsFunc(files, hasBackupName) {
+	if !slices.ContainsFunc(files, func(f File) bool { return IsBackupName(path.Base(f.Name)) }) {
 		return files
 	}
 
 	return slices.DeleteFunc(files, func(f File) bool {
-		isPartial, _ := path.Match(partialFiles, path.Base(f.Name))
-		return f.Archived && !hasBackupName(f) && (isPartial || !isBackupFile(f.path))
+		base := path.Base(f.Name)
+		isPartial, _ := path.Match(partialFiles, base)
+		isCalledBackup := strings.Contains(base, ".backup") && !strings.HasPrefix(base, ".")
+		return f.Archived && !isCalledBackup && (isPartial || !isBackupFile(f.path))
 	})
 }
 

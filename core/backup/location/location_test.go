@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -181,14 +182,28 @@ func TestArchiveOfAFolderMayHaveOtherFiles(t *testing.T) {
 		"backups/.barrage-123.partial":                           {Data: []byte(backup.Magic + "unfinished")},
 		"backups/SHA256SUMS":                                     {Data: []byte("sums")},
 
-		// A damaged backup must stop the restore.
+		// A damaged or compressed backup must stop the restore.
+		"backups/today.backup.gz":                                   {Data: []byte("compressed")},
 		"backups/barrage-settings-20260501T030000Z-3JY5GODH.backup": {Data: []byte("damaged")},
 	}
 
 	got, err := contents(t, location.Pipe, bytes.NewReader(archiveOf(t, folder)))
 
-	if want := "nightly damaged renamed"; got != want || err != nil {
+	if want := "nightly damaged renamed compressed"; got != want || err != nil {
 		t.Errorf("got the backups %q and the error %v, want %q", got, err, want)
+	}
+}
+
+func TestLinkToABackupInAnArchiveIsRefused(t *testing.T) {
+	archive := archiveOf(t, fstest.MapFS{
+		"barrage-all-20260501T020000Z-3JY5GODH.backup": {Data: []byte(backup.Magic)},
+		"barrage-all-20260502T020000Z-3JY5GODH.backup": {Data: []byte("../elsewhere"), Mode: fs.ModeSymlink},
+	})
+
+	_, err := contents(t, location.Pipe, bytes.NewReader(archive))
+
+	if err == nil || !strings.Contains(err.Error(), "symbolic link") {
+		t.Errorf("got the error %v, want one about the symbolic link", err)
 	}
 }
 
