@@ -252,6 +252,12 @@ function maskText(content) {
   return text;
 }
 
+function emptyPart(name) {
+  const element = div();
+  element.setAttribute("part", name);
+  return element;
+}
+
 function drawLater() {
   const element = div();
   setTimeout(() => element.append("later"));
@@ -270,6 +276,8 @@ for (const [how, want, render] of [
   ["returns the changed text part", "a secret", maskText],
   ["wraps the changed text part", "a secret", (content) => div("12:30", maskText(content))],
   ["empties the text part", "", (content) => content.querySelector("[part~=text]").replaceChildren(" ")],
+  ["leaves an empty mention in it", "", (content) => content.querySelector("[part~=text]").replaceChildren(emptyPart("mention"))],
+  ["returns a text part of its own that is drawn later", "he dies", () => emptyPart("text")],
   ["draws later", "he dies", drawLater],
   ["draws later in the text part", "he dies", (content) => content.querySelector("[part~=text]").replaceChildren(drawLater())],
   ["draws in shadow DOM", "he dies", drawInShadow],

@@ -5,7 +5,7 @@ import { defaultColor, readable } from "./colors.js";
 import type { Context } from "./context.js";
 import { splitEmotes } from "./emotes.js";
 import type { FlyingSettings } from "./flying-settings.js";
-import { isShown, plainText } from "./line.js";
+import { plainText } from "./line.js";
 
 /** The layer shows 60 letters, or 20 emotes. Their codes fit into this many characters. */
 const maxText = 500;
@@ -58,7 +58,7 @@ export class Danmaku {
     const { seq, time, text, sender, own, shadow, profile } = message;
 
     // Moderators see shadowed messages in the list, where they are marked. Here they would look published.
-    if (!layer || !text || (shadow && !own) || !isShown(context, message)) return;
+    if (!layer || !text || (shadow && !own) || !plainText(context, message)) return;
 
     // Most messages of a busy room never find a lane. The layer reads `parts` and `color` only of those that it paints.
     const partsOf = this.partsOf;

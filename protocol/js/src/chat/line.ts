@@ -133,8 +133,9 @@ export function plainText(context: Context, message: Message): string | undefine
   const part = node.matches?.("[part~=text]") ? node : node.querySelector?.("[part~=text]");
   if (!part) return message.text;
 
-  // A word filter may leave nothing. But an element without text has yet to be drawn, or draws in shadow DOM.
-  return textWithEmotes(part as Element).trim() || (part.firstElementChild ? message.text : "");
+  // A word filter may leave nothing of what the element has drawn. But the site's own markup may be filled in later.
+  const hasSiteMarkup = !part.matches?.("bdi.text") || part.querySelector?.(":not([part])");
+  return textWithEmotes(part as Element).trim() || (hasSiteMarkup ? message.text : "");
 }
 
 function textWithEmotes(node: Node): string {

@@ -118,6 +118,20 @@ export const video: Scenarios = {
     assert.deepEqual(await painted.jsonValue(), ["great goal"]);
   },
 
+  async "a message that renderMessage has emptied takes no lane"({ viewer, server, room }) {
+    await viewer.open(room, ada, { video: "video" });
+    await switchOn(viewer);
+    await stopClock(viewer);
+    await viewer.page.evaluate(() => {
+      chat.renderMessage = ({ text }) => text.replace("spoiler", "");
+    });
+
+    for (const text of ["spoiler", "hello Kappa"]) await server.publish(room, { as: "bob", text });
+    await until("the second message flies", async () => (await hasEmote(viewer)) && (await flying(viewer)) > 0);
+
+    assert.equal(await flying(viewer), 1);
+  },
+
   async "the danmaku switch is remembered"({ viewer, room }) {
     await viewer.open(room, ada, { video: "video" });
     await switchOn(viewer);
