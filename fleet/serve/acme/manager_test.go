@@ -18,6 +18,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/ports"
 )
 
 const domain = "chat.example.test"
@@ -59,6 +60,7 @@ func open(t *testing.T, cfg Config, domain, dir string) *testManager {
 		cancel()
 		running.Wait()
 		must(t, m.Close())
+		ports.AwaitFree(t, cfg.Listen)
 	})
 	t.Cleanup(m.stop)
 	return m

@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig/link"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
+	"github.com/barrage-im/barrage/protocol/testkit/ports"
 )
 
 const backupEvery = 2 * time.Second
@@ -132,6 +133,7 @@ type cable struct {
 }
 
 func (c *cable) plug(t *testing.T) {
+	ports.AwaitFree(t, c.address)
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", c.address)
 	succeed(t, err)
 

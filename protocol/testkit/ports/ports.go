@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 )
 
 const (
@@ -16,11 +17,13 @@ const (
 	// quarantine is how many other ports are released before a port is used again. By then, no
 	// client of its last server is left.
 	quarantine = 1000
+	// closeTimeout is how long a closed listener may live on in a program that is starting.
+	closeTimeout = 10 * time.Second
 )
 
 var shared portPool
 
-// T is the part of testing.TB that Reserve needs.
+// T is the part of testing.TB that this package needs.
 type T interface {
 	Helper()
 	Cleanup(func())
@@ -37,7 +40,24 @@ func Reserve(t T) string {
 	}
 
 	t.Cleanup(func() { shared.release(port) })
+	AwaitFree(t, loopback(port)) // take has listened on it
 	return loopback(port)
+}
+
+// AwaitFree waits until a listener that this process has closed is gone, so that its address can be used again. If a parallel
+// test is starting a program, the new process holds a copy of every socket until it executes that program.
+func AwaitFree(t T, address string) {
+	t.Helper()
+
+	// This connects, because a listener for a trial could be copied in the same way.
+	for began := time.Now(); time.Since(began) < closeTimeout; time.Sleep(time.Millisecond) {
+		conn, err := net.Dial("tcp", address) //nolint:noctx // loopback responds at once
+		if err != nil {
+			return
+		}
+		_ = conn.Close() // nothing was sent
+	}
+	t.Fatalf("%s still has a listener after %s", address, closeTimeout)
 }
 
 // A portPool hands out the ports of the blocks that it has claimed. It claims a block by listening

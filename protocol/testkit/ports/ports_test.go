@@ -1,7 +1,12 @@
 package ports
 
 import (
+	"context"
+	"net"
+	"os"
+	"os/exec"
 	"slices"
+	"sync"
 	"testing"
 )
 
@@ -20,5 +25,31 @@ func TestPortPoolsDoNotOverlap(t *testing.T) {
 			t.Fatalf("take() = %d, %v; want a new port", port, err)
 		}
 		seen[port] = true
+	}
+}
+
+func TestPortIsFreeWhileProgramsStart(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var starters sync.WaitGroup
+	defer starters.Wait()
+	defer cancel()
+	for range 4 {
+		starters.Go(func() {
+			for ctx.Err() == nil {
+				_ = exec.CommandContext(ctx, os.Args[0], "-test.run=^$").Run() // only its start matters
+			}
+		})
+	}
+
+	for range 20 {
+		address := Reserve(t)
+		for range 100 {
+			l, err := net.Listen("tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.Close()
+			AwaitFree(t, address)
+		}
 	}
 }
