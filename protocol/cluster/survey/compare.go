@@ -9,11 +9,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// compareInterval is the wait between two requests for the checksums.
-const compareInterval = 200 * time.Millisecond
+const (
+	// compareInterval is the wait between two requests for the checksums.
+	compareInterval = 200 * time.Millisecond
+	// electionTimeout is how long a shard may be without a leader. An election is over sooner, even if it takes several rounds.
+	electionTimeout = 5 * time.Second
+)
 
 // A Checksum is the checksum of one replica's state at a log index.
 type Checksum struct {
@@ -35,15 +40,15 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 	// Start the calculation in each shard, and add an empty Checksum for each replica that should report one.
 	var sums []Checksum
 	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
-		res, err := core.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})
-		if err := cmp.Or(err, (&rpc.ControlResult{Code: res.GetCode(), Message: res.GetMessage()}).Err()); err != nil {
+		index, err := beginChecksum(ctx, core, shard.GetShard())
+		if err != nil {
 			return nil, err
 		}
 
 		everywhere := rpc.ReplicasOf(st.GetState(), shard.GetShard()) == nil
 		for _, n := range st.GetState().GetNodes() {
 			if !n.GetRemoved() && (everywhere || isMember(shard, n.GetId())) {
-				sums = append(sums, Checksum{Shard: shard.GetShard(), Index: res.GetIndex(), Node: n.GetId(), Version: n.GetVersion()})
+				sums = append(sums, Checksum{Shard: shard.GetShard(), Index: index, Node: n.GetId(), Version: n.GetVersion()})
 			}
 		}
 	}
@@ -63,6 +68,23 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 		}
 	}
 	return sums, nil
+}
+
+// beginChecksum starts the calculation in a shard, and returns its log index. It waits for an election to end.
+func beginChecksum(ctx context.Context, core rpc.OperatorClient, shard uint32) (uint64, error) {
+	for began := time.Now(); ; {
+		res, err := core.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard})
+		err = cmp.Or(err, (&rpc.ControlResult{Code: res.GetCode(), Message: res.GetMessage()}).Err())
+		if protocol.Code(res.GetCode()) != protocol.NoLeader || time.Since(began) > electionTimeout {
+			return res.GetIndex(), err
+		}
+
+		select {
+		case <-ctx.Done():
+			return 0, err
+		case <-time.After(compareInterval):
+		}
+	}
 }
 
 func isMember(shard *rpc.ShardStatus, node string) bool {

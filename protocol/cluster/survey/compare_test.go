@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -60,6 +61,35 @@ func TestCompareWaitsOnlyForMembers(t *testing.T) {
 
 			if got := Agreement(sums); !errors.Is(got, want) {
 				t.Errorf("with the voters %s: got %v, want %v", laterVoters, got, want)
+			}
+		})
+	}
+}
+
+// electingShard is a shard that has no leader until a certain time.
+type electingShard struct {
+	movingShard
+	electedAt time.Time
+}
+
+func (e *electingShard) CompareReplicas(ctx context.Context, req *rpc.BeginChecksumRequest, _ ...grpc.CallOption) (*rpc.BeginChecksumResponse, error) {
+	if time.Now().Before(e.electedAt) {
+		return &rpc.BeginChecksumResponse{Code: uint32(protocol.NoLeader), Message: "no leader"}, nil
+	}
+	return e.movingShard.CompareReplicas(ctx, req)
+}
+
+func TestCompareWaitsForAnElectionButNotForAnOutage(t *testing.T) {
+	for leaderless, wantErr := range map[time.Duration]bool{3 * time.Second: false, time.Minute: true} {
+		synctest.Test(t, func(t *testing.T) {
+			core := &electingShard{electedAt: time.Now().Add(leaderless)}
+			core.voters = []string{"a"}
+			core.laterVoters = core.voters
+
+			_, err := Compare(t.Context(), core, func(int, int) {})
+
+			if gotErr := err != nil; gotErr != wantErr {
+				t.Errorf("without a leader for %s: got the error %v, want one: %t", leaderless, err, wantErr)
 			}
 		})
 	}
