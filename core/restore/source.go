@@ -104,22 +104,22 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 		if _, err := datadir.ReadMember(name); !errors.Is(err, os.ErrNotExist) {
 			return all.addDirectory(ctx, name)
 		}
-		for _, path := range location.Renamed(name) {
-			all.Log.Warn("a backup with a name of your own is not used with its folder; name the file to use it", "file", path)
-		}
 	}
 
-	files, err := location.Find(ctx, name, all.Stdin, all.Scratch, all.Network)
+	found, err := location.Find(ctx, name, all.Stdin, all.Scratch, all.Network)
+	for _, file := range found.Ignored {
+		all.Log.Warn(location.IgnoredWarning, "file", file)
+	}
 	if err != nil {
 		return err
 	}
 
 	first := len(all.List)
-	for _, file := range files {
+	for _, file := range found.Files {
 		err := all.addBackup(ctx, file)
 		switch {
 		case err == nil:
-		case len(files) == 1:
+		case len(found.Files) == 1:
 			return fmt.Errorf("%s: %w", file.Name, err)
 		case file.Archived:
 			return fmt.Errorf("%s: %w\nTo do without this backup, unpack the archive, and name the files that you want, separated by commas", file.Name, err)

@@ -147,11 +147,11 @@ func (m *folderModel) chosen(p *Plan) (settings, history modelBackup) {
 func (m *folderModel) plan(names ...string) (*Plan, error) {
 	var sources []*Source
 	for _, name := range names {
-		files, err := location.Find(m.t.Context(), name, nil, "", nil)
+		found, err := location.Find(m.t.Context(), name, nil, "", nil)
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		for _, file := range files {
+		for _, file := range found.Files {
 			sources = append(sources, m.backups[file.Name].source(file))
 		}
 	}

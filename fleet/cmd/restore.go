@@ -97,8 +97,14 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 		}
 		defer func() { _ = os.RemoveAll(scratch) }()
 		call.Progressf("downloading backups")
-		if r.Sources.Local, err = downloadBackups(ctx, o.From, scratch, network); err != nil {
+		found, err := downloadBackups(ctx, o.From, scratch, network)
+		if err != nil {
 			return err
+		}
+
+		r.Sources.Local = found.Files
+		for _, file := range found.Ignored {
+			call.Warnf("%s: %q", location.IgnoredWarning, file)
 		}
 	}
 
@@ -116,13 +122,14 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 }
 
 // downloadBackups returns the files of all sources. Those in buckets are downloaded into scratch.
-func downloadBackups(ctx context.Context, sources []string, scratch string, network *outbound.Network) (all []location.File, _ error) {
+func downloadBackups(ctx context.Context, sources []string, scratch string, network *outbound.Network) (all location.Found, _ error) {
 	for _, name := range sources {
-		files, err := location.Find(ctx, name, nil, scratch, network)
+		found, err := location.Find(ctx, name, nil, scratch, network)
 		if err != nil {
-			return nil, err
+			return location.Found{}, err
 		}
-		all = append(all, files...)
+		all.Files = append(all.Files, found.Files...)
+		all.Ignored = append(all.Ignored, found.Ignored...)
 	}
 	return all, nil
 }

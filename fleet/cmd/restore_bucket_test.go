@@ -29,7 +29,8 @@ func TestRestoreDownloadsFromBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := downloadBackups(t.Context(), sources.Files, t.TempDir(), nil)
+	found, err := downloadBackups(t.Context(), sources.Files, t.TempDir(), nil)
+	files := found.Files
 	if err != nil || len(files) != 2 || files[1].Path() != "restore.go" {
 		t.Fatalf("got %v, %v; want a download and the local file", files, err)
 	}

@@ -2,6 +2,7 @@ package location
 
 import (
 	"archive/tar"
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -19,27 +20,30 @@ const (
 )
 
 // unpack copies the backups of a tar archive into scratch.
-func unpack(name string, from io.Reader, scratch string) (files []File, _ error) {
-	archive := tar.NewReader(endless{from})
+func unpack(name string, from *bufio.Reader, scratch string) (Found, error) {
+	archive := newTarStream(from)
 	listings := map[string]*Listing{} // by their summaries, so that the files of one location share theirs
 	var marksAndNotices []string      // an archive of a whole folder has them as files
+	var files []File
 
 	for isFirst := true; ; isFirst = false {
-		h, err := archive.Next()
+		h, err := archive.next()
+		isNoArchive := isFirst && (errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF))
+
 		switch {
 		case errors.Is(err, io.EOF) && len(files) > 0:
-			files = withoutOtherFiles(files)
-			listTogether(files, marksAndNotices)
-			return files, nil
-		case errors.Is(err, io.EOF), err != nil && isFirst:
-			return nil, fmt.Errorf("%s has neither a backup nor a tar archive of backups; if it is compressed, decompress it first", name)
+			found := selectBackups(files)
+			listTogether(found.Files, marksAndNotices)
+			return found, nil
+		case errors.Is(err, io.EOF), isNoArchive:
+			return Found{}, fmt.Errorf("%s has neither a backup nor a tar archive of backups; if it is compressed, decompress it first", name)
 		case err != nil:
-			return nil, archiveError(name, err)
+			return Found{}, archiveError(name, err)
 		case markName.MatchString(path.Base(h.Name)), noticeName.MatchString(path.Base(h.Name)):
 			marksAndNotices = append(marksAndNotices, path.Base(h.Name))
 			continue
 		case h.Typeflag == tar.TypeSymlink && IsBackupName(path.Base(h.Name)):
-			return nil, fmt.Errorf("the archive in %s has only a symbolic link for %q; create it with tar --dereference", name, h.Name)
+			return Found{}, fmt.Errorf("the archive in %s has only a symbolic link for %q; create it with tar --dereference", name, h.Name)
 		case h.Typeflag != tar.TypeReg:
 			continue
 		}
@@ -58,9 +62,38 @@ func unpack(name string, from io.Reader, scratch string) (files []File, _ error)
 
 		file.path, err = copyInto(scratch, archive)
 		if err != nil {
-			return nil, archiveError(name, err)
+			return Found{}, archiveError(name, err)
 		}
 		files = append(files, file)
+	}
+}
+
+// A tarStream reads the tar archives of a stream as one, because cat joins them without a sign.
+type tarStream struct {
+	*tar.Reader
+	from *bufio.Reader
+}
+
+func newTarStream(from *bufio.Reader) *tarStream {
+	return &tarStream{Reader: tar.NewReader(endless{from}), from: from}
+}
+
+// next advances to the next file. It returns io.EOF only at the end of the stream.
+func (s *tarStream) next() (*tar.Header, error) {
+	for {
+		h, err := s.Next()
+		if !errors.Is(err, io.EOF) {
+			return h, err
+		}
+
+		// Zeros pad an archive to a whole record.
+		for b := byte(0); b == 0; {
+			if b, err = s.from.ReadByte(); err != nil {
+				return nil, err
+			}
+		}
+		_ = s.from.UnreadByte() // a byte has just been read
+		s.Reader = tar.NewReader(endless{s.from})
 	}
 }
 
@@ -81,23 +114,36 @@ func archiveError(name string, err error) error {
 		return fmt.Errorf("the archive in %s is incomplete, so it may lack the newest backups. "+
 			"Copy it again, or unpack what is left and name that folder", name)
 	}
+	if errors.Is(err, tar.ErrHeader) {
+		return fmt.Errorf("the archive in %s is damaged, or other data follows it. Copy it again, or unpack it and name that folder", name)
+	}
 	return fmt.Errorf("read the archive in %s: %w", name, err)
 }
 
-// withoutOtherFiles leaves out what else a folder of backups may have, such as checksums and unfinished files. A visible file with
-// ".backup" in its name stays, so that a damaged or compressed backup stops the restore. In an archive that is not of such a
-// folder, every file must be a backup.
-func withoutOtherFiles(files []File) []File {
-	if !slices.ContainsFunc(files, func(f File) bool { return IsBackupName(path.Base(f.Name)) }) {
-		return files
+// selectBackups leaves out what else a folder of backups may have, such as checksums and unfinished files. In an archive that is
+// not of such a folder, every file must be a backup.
+func selectBackups(files []File) (found Found) {
+	var names []string
+	for _, f := range files {
+		names = append(names, f.Name)
+	}
+	if !slices.ContainsFunc(names, func(name string) bool { return IsBackupName(path.Base(name)) }) {
+		return Found{Files: files}
 	}
 
-	return slices.DeleteFunc(files, func(f File) bool {
+	for _, f := range files {
 		base := path.Base(f.Name)
 		isPartial, _ := path.Match(partialFiles, base)
-		isCalledBackup := strings.Contains(base, ".backup") && !strings.HasPrefix(base, ".")
-		return f.Archived && !isCalledBackup && (isPartial || !isBackupFile(f.path))
-	})
+		isCalledBackup := path.Ext(base) == ".backup" && !strings.HasPrefix(base, ".") // so a damaged one stops the restore
+
+		switch {
+		case !f.Archived, isCalledBackup, !isPartial && isBackupFile(f.path):
+			found.Files = append(found.Files, f)
+		case mayBeBackup(f.Name, names):
+			found.Ignored = append(found.Ignored, f.Name)
+		}
+	}
+	return found
 }
 
 // listTogether gives the backups of an archive the listing that their folder had, so that a restore notices a clone.

@@ -115,29 +115,29 @@ func (b *bucketClient) remove(ctx context.Context, name string) error {
 }
 
 // findInBucket downloads one backup, or the newest of each series under a prefix.
-func findInBucket(ctx context.Context, name, scratch string, network *outbound.Network) ([]File, error) {
+func findInBucket(ctx context.Context, name, scratch string, network *outbound.Network) (Found, error) {
 	b, err := openBucket(name, network)
 	if err != nil {
-		return nil, err
+		return Found{}, err
 	}
 
 	if b.isObject() {
 		path, err := b.fetch(ctx, "", scratch)
 		if err != nil {
-			return nil, err
+			return Found{}, err
 		}
-		return []File{{Name: b.path(""), path: path}}, nil
+		return Found{Files: []File{{Name: b.path(""), path: path}}}, nil
 	}
 
 	listCtx, progress, cancel := withStallTimeout(ctx)
 	listing := newListing(listCtx, b, progress)
 	cancel()
 
-	files, err := listing.fetchNewest(ctx, scratch)
-	if err == nil && len(files) == 0 {
+	found, err := listing.fetchNewest(ctx, scratch)
+	if err == nil && len(found.Files) == 0 {
 		err = fmt.Errorf("%s has no backups with the names that barrage gives them: check the prefix, or name an object that ends in .backup", b.url(b.key))
 	}
-	return files, err
+	return found, err
 }
 
 func (b *bucketClient) download(ctx context.Context, key, to string, progress func()) error {

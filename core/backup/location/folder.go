@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/core/backup"
@@ -96,25 +98,22 @@ func (f folder) remove(_ context.Context, name string) error {
 	return nil
 }
 
-func findInFolder(ctx context.Context, dir string) ([]File, error) {
-	files, err := newListing(ctx, folder(dir), func() {}).fetchNewest(ctx, "")
-	if err == nil && len(files) == 0 {
+func findInFolder(ctx context.Context, dir string) (Found, error) {
+	listing := newListing(ctx, folder(dir), func() {})
+	found, err := listing.fetchNewest(ctx, "")
+	if err == nil && len(found.Files) == 0 {
 		err = fmt.Errorf("%s has neither a node's data nor backups with the names that barrage gives them: name the files, or a folder within it, such as set-aside-TIME", dir)
 	}
-	return files, err
-}
 
-// Renamed returns the backups in a folder that Find does not consider.
-func Renamed(dir string) (paths []string) {
-	entries, _ := os.ReadDir(dir) // Find reports the error
-	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
-		isVisibleFile := e.Type().IsRegular() && e.Name()[0] != '.'
-		if isVisibleFile && seriesOf(e.Name()) == "" && isBackupFile(path) {
-			paths = append(paths, path)
+	// In a folder, it costs little to recognize a backup by its content too.
+	for _, name := range listing.names {
+		path := listing.Path(name)
+		isRenamed := !IsBackupName(name) && !strings.HasPrefix(name, ".") && isBackupFile(path)
+		if isRenamed && !slices.Contains(found.Ignored, path) {
+			found.Ignored = append(found.Ignored, path)
 		}
 	}
-	return paths
+	return found, err
 }
 
 // removeAbandoned removes what killed backups have left. If that fails, the next backup tries again.

@@ -150,19 +150,25 @@ func (l *Listing) Fetch(ctx context.Context, name, scratch string) (File, error)
 }
 
 // fetchNewest returns the newest backup of each series.
-func (l *Listing) fetchNewest(ctx context.Context, scratch string) (files []File, _ error) {
+func (l *Listing) fetchNewest(ctx context.Context, scratch string) (found Found, _ error) {
 	if l.err != nil {
-		return nil, l.err
+		return Found{}, l.err
 	}
 
 	for _, name := range l.catalog().newest() {
 		file, err := l.Fetch(ctx, name, scratch)
 		if err != nil {
-			return nil, err
+			return Found{}, err
 		}
-		files = append(files, file)
+		found.Files = append(found.Files, file)
 	}
-	return files, nil
+
+	for _, name := range l.names {
+		if mayBeBackup(name, l.names) {
+			found.Ignored = append(found.Ignored, l.Path(name))
+		}
+	}
+	return found, nil
 }
 
 func (l *Listing) catalog() catalog {

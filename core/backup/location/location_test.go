@@ -9,9 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"testing/iotest"
 	"time"
 
 	"filippo.io/age"
@@ -31,8 +33,8 @@ func text(content string, then error) func(io.Writer) error {
 // contents reads all backups at a place.
 func contents(t *testing.T, place string, stdin io.Reader, ids ...age.Identity) (all string, _ error) {
 	t.Helper()
-	files, err := location.Find(t.Context(), place, stdin, t.TempDir(), nil)
-	for _, f := range files {
+	found, err := location.Find(t.Context(), place, stdin, t.TempDir(), nil)
+	for _, f := range found.Files {
 		r, closer, err := f.Open(ids)
 		if err != nil {
 			return "", err
@@ -182,15 +184,76 @@ func TestArchiveOfAFolderMayHaveOtherFiles(t *testing.T) {
 		"backups/.barrage-123.partial":                           {Data: []byte(backup.Magic + "unfinished")},
 		"backups/SHA256SUMS":                                     {Data: []byte("sums")},
 
-		// A damaged or compressed backup must stop the restore.
-		"backups/today.backup.gz":                                   {Data: []byte("compressed")},
+		// A damaged backup must stop the restore.
+		"backups/today.backup": {Data: []byte("emptied")},
 		"backups/barrage-settings-20260501T030000Z-3JY5GODH.backup": {Data: []byte("damaged")},
 	}
 
 	got, err := contents(t, location.Pipe, bytes.NewReader(archiveOf(t, folder)))
 
-	if want := "nightly damaged renamed compressed"; got != want || err != nil {
+	if want := "nightly damaged renamed emptied"; got != want || err != nil {
 		t.Errorf("got the backups %q and the error %v, want %q", got, err, want)
+	}
+}
+
+func TestFolderAndItsArchiveNameTheSameIgnoredFiles(t *testing.T) {
+	const (
+		nightly    = "barrage-all-20260501T020000Z-3JY5GODH.backup"
+		compressed = "barrage-all-20260502T020000Z-3JY5GODH.backup.gz"
+	)
+	files := fstest.MapFS{
+		nightly:             {Data: []byte(backup.Magic)},
+		nightly + ".sha256": {Data: []byte("sum")},
+		"._" + compressed:   {Data: []byte("attributes from macOS")},
+		compressed:          {Data: []byte("compressed")},
+		"README":            {Data: []byte("text")},
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, files); err != nil {
+		t.Fatal(err)
+	}
+
+	for place, want := range map[string]string{dir: filepath.Join(dir, compressed), location.Pipe: compressed} {
+		found, err := location.Find(t.Context(), place, bytes.NewReader(archiveOf(t, files)), t.TempDir(), nil)
+
+		if err != nil || len(found.Files) != 1 || !slices.Equal(found.Ignored, []string{want}) {
+			t.Errorf("%s: got %+v and the error %v, want one backup, and %s ignored", place, found, err, want)
+		}
+	}
+}
+
+func TestFolderNamesARenamedBackupOnce(t *testing.T) {
+	dir := t.TempDir()
+	content := &fstest.MapFile{Data: []byte(backup.Magic)}
+	if err := os.CopyFS(dir, fstest.MapFS{"barrage-all-20260501T020000Z-3JY5GODH.backup": content, "a.backup": content, "b": content}); err != nil {
+		t.Fatal(err)
+	}
+
+	found, err := location.Find(t.Context(), dir, nil, "", nil)
+
+	if want := []string{filepath.Join(dir, "a.backup"), filepath.Join(dir, "b")}; err != nil || !slices.Equal(found.Ignored, want) {
+		t.Errorf("got the ignored files %q and the error %v, want %q", found.Ignored, err, want)
+	}
+}
+
+func TestArchiveIsReadToTheEndOfItsStream(t *testing.T) {
+	first := archiveOf(t, fstest.MapFS{"a": {Data: []byte("one")}})
+	second := archiveOf(t, fstest.MapFS{"b": {Data: []byte("two")}})
+	padding := make([]byte, 8192)
+
+	got, err := contents(t, location.Pipe, bytes.NewReader(slices.Concat(first, padding, second, padding)))
+	if want := "one two"; got != want || err != nil {
+		t.Errorf("two archives: got %q and the error %v, want %q", got, err, want)
+	}
+
+	for wantErr, stream := range map[string]io.Reader{
+		"other data follows": bytes.NewReader(slices.Concat(first, bytes.Repeat([]byte(backup.Magic), 100))),
+		"is incomplete":      bytes.NewReader(slices.Concat(first, second[:600])),
+		"the line is dead":   iotest.ErrReader(errors.New("the line is dead")),
+	} {
+		if _, err := contents(t, location.Pipe, stream); err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("got the error %v, want one with %q", err, wantErr)
+		}
 	}
 }
 
@@ -215,7 +278,8 @@ func TestArchiveOfAFolderKeepsItsMarksAndNotices(t *testing.T) {
 		"backups/barrage-fork-3JY5GODH-1207-0000000000000001.txt":                                    {Data: []byte("another copy")},
 	})
 
-	files, err := location.Find(t.Context(), location.Pipe, bytes.NewReader(archive), t.TempDir(), nil)
+	found, err := location.Find(t.Context(), location.Pipe, bytes.NewReader(archive), t.TempDir(), nil)
+	files := found.Files
 	if err != nil || len(files) != 1 {
 		t.Fatalf("got the files %v and the error %v, want only the backup", files, err)
 	}

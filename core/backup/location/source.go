@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
+	"slices"
+	"strings"
 
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/protocol/peer/outbound"
@@ -31,12 +34,35 @@ func NamedFile(path string) File { return File{Name: path, path: path} }
 // Path returns where the backup is on this machine.
 func (f File) Path() string { return f.path }
 
+// Found is what a place has.
+type Found struct {
+	Files []File
+	// Ignored has the names of other files there that may be backups, such as compressed ones. See mayBeBackup.
+	Ignored []string
+}
+
+// IgnoredWarning tells an operator about a file in Found.Ignored.
+const IgnoredWarning = "a file that may be a backup is not used, because it was renamed or compressed; to use it, decompress it if necessary, and name it"
+
+// mayBeBackup reports whether the name of a file that is not used suggests a backup. Hidden files do not, and neither do those that
+// extend the name of another file, as checksums do.
+func mayBeBackup(name string, siblings []string) bool {
+	base := path.Base(name)
+	if IsBackupName(base) || strings.HasPrefix(base, ".") {
+		return false
+	}
+
+	stem, _, isCalledBackup := strings.CutLast(name, ".backup")
+	original := stem + ".backup"
+	return isCalledBackup && (name == original || !slices.Contains(siblings, original))
+}
+
 // Find returns the backups at a place: a file, a URL, an object in a bucket, Pipe, or the newest of each kind in a folder or
 // under a bucket's prefix. All but regular files are copied into scratch. A URL or a pipe may have a tar archive of backups.
 // network may be nil.
-func Find(ctx context.Context, name string, stdin io.Reader, scratch string, network *outbound.Network) (files []File, err error) {
+func Find(ctx context.Context, name string, stdin io.Reader, scratch string, network *outbound.Network) (found Found, err error) {
 	if err := checkScheme(name); err != nil {
-		return nil, err
+		return Found{}, err
 	}
 
 	info, err := os.Stat(name)
@@ -47,14 +73,14 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string, net
 		return findInBucket(ctx, name, scratch, network)
 	case isURL(name):
 		err := download(ctx, name, network, func(body io.Reader) (err error) {
-			files, err = spool(Public(name), body, scratch)
+			found, err = spool(Public(name), body, scratch)
 			return err
 		})
-		return files, err
+		return found, err
 	case err != nil:
-		return nil, err
+		return Found{}, err
 	case info.Mode().IsRegular():
-		return []File{NamedFile(name)}, nil
+		return Found{Files: []File{NamedFile(name)}}, nil
 	case info.IsDir():
 		return findInFolder(ctx, name)
 	}
@@ -62,14 +88,14 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string, net
 	// A named pipe or a device can be read only once.
 	f, err := os.Open(name)
 	if err != nil {
-		return nil, err
+		return Found{}, err
 	}
 	defer func() { _ = f.Close() }()
 	return spool(name, f, scratch)
 }
 
 // spool copies a backup, or the backups of a tar archive, into scratch.
-func spool(name string, from io.Reader, scratch string) ([]File, error) {
+func spool(name string, from io.Reader, scratch string) (Found, error) {
 	r := bufio.NewReader(from)
 	if !begins(r, backup.Magic) && !begins(r, ageMagic) {
 		return unpack(name, r, scratch)
@@ -77,9 +103,9 @@ func spool(name string, from io.Reader, scratch string) ([]File, error) {
 
 	path, err := copyInto(scratch, r)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
+		return Found{}, fmt.Errorf("read %s: %w", name, err)
 	}
-	return []File{{Name: name, path: path}}, nil
+	return Found{Files: []File{{Name: name, path: path}}}, nil
 }
 
 // copyInto creates a file in scratch, and returns its path.
@@ -108,6 +134,10 @@ func (f File) Open(ids Identities) (io.Reader, io.Closer, error) {
 }
 
 func isBackupFile(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // opening a named pipe would block
+		return false
+	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return false

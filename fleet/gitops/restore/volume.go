@@ -64,9 +64,9 @@ func listBackups(ctx context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && filepath.Ext(e.Name()) == ".backup" { // an old one may just have been removed
 			file := File{Name: e.Name(), Bytes: info.Size()}
-			if i := slices.IndexFunc(newest, func(f location.File) bool { return filepath.Base(f.Name) == e.Name() }); i >= 0 {
+			if i := slices.IndexFunc(newest.Files, func(f location.File) bool { return filepath.Base(f.Name) == e.Name() }); i >= 0 {
 				file.Newest = true
-				file.Listing = newest[i].Listing.Summary()
+				file.Listing = newest.Files[i].Listing.Summary()
 			}
 			files = append(files, file)
 		}
