@@ -110,12 +110,9 @@ func (r endless) Read(p []byte) (int, error) {
 }
 
 func archiveError(name string, err error) error {
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("the archive in %s is incomplete, so it may lack the newest backups. "+
-			"Copy it again, or unpack what is left and name that folder", name)
-	}
-	if errors.Is(err, tar.ErrHeader) {
-		return fmt.Errorf("the archive in %s is damaged, or other data follows it. Copy it again, or unpack it and name that folder", name)
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) {
+		return fmt.Errorf("the archive in %s is incomplete or damaged, or other data follows it, so it may lack the newest backups. "+
+			"Copy it again, or unpack it with tar --ignore-zeros and name that folder", name)
 	}
 	return fmt.Errorf("read the archive in %s: %w", name, err)
 }

@@ -198,6 +198,7 @@ func TestArchiveOfAFolderMayHaveOtherFiles(t *testing.T) {
 
 func TestFolderAndItsArchiveNameTheSameIgnoredFiles(t *testing.T) {
 	const (
+		pruned     = "barrage-all-20260430T020000Z-3JY5GODH.backup"
 		nightly    = "barrage-all-20260501T020000Z-3JY5GODH.backup"
 		compressed = "barrage-all-20260502T020000Z-3JY5GODH.backup.gz"
 	)
@@ -207,6 +208,8 @@ func TestFolderAndItsArchiveNameTheSameIgnoredFiles(t *testing.T) {
 		"._" + compressed:   {Data: []byte("attributes from macOS")},
 		compressed:          {Data: []byte("compressed")},
 		"README":            {Data: []byte("text")},
+		pruned + ".sha256":  {Data: []byte("sum")},
+		pruned + ".gz":      {Data: []byte("compressed")},
 	}
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, files); err != nil {

@@ -44,17 +44,22 @@ type Found struct {
 // IgnoredWarning tells an operator about a file in Found.Ignored.
 const IgnoredWarning = "a file that may be a backup is not used, because it was renamed or compressed; to use it, decompress it if necessary, and name it"
 
-// mayBeBackup reports whether the name of a file that is not used suggests a backup. Hidden files do not, and neither do those that
-// extend the name of another file, as checksums do.
+// mayBeBackup reports whether the name of a file that is not used suggests a backup that would matter. A hidden file does not.
+// Neither does one that extends the name of a backup that is there, or of an older one, as a checksum does.
 func mayBeBackup(name string, siblings []string) bool {
 	base := path.Base(name)
-	if IsBackupName(base) || strings.HasPrefix(base, ".") {
+	stem, _, isCalledBackup := strings.CutLast(base, ".backup")
+	if !isCalledBackup || IsBackupName(base) || strings.HasPrefix(base, ".") {
 		return false
 	}
 
-	stem, _, isCalledBackup := strings.CutLast(name, ".backup")
 	original := stem + ".backup"
-	return isCalledBackup && (name == original || !slices.Contains(siblings, original))
+	series := seriesOf(original)
+	return !slices.ContainsFunc(siblings, func(sibling string) bool {
+		other := path.Base(sibling)
+		isNewer := other > original && series != "" && seriesOf(other) == series
+		return other == original && other != base || isNewer
+	})
 }
 
 // Find returns the backups at a place: a file, a URL, an object in a bucket, Pipe, or the newest of each kind in a folder or
