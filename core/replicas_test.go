@@ -32,8 +32,8 @@ func (c *cluster) talk(incarnation uint64, shard uint32) {
 	e.published()
 }
 
-// compare runs "barrage core compare".
-func (c *cluster) compare() (string, error) {
+// compareAt runs "barrage core compare" against a node.
+func (c *cluster) compareAt(n *node) (string, error) {
 	c.t.Helper()
 	dir := c.t.TempDir()
 	cert, err := c.ca.Issue(pki.Operator, "ann", nil, time.Hour)
@@ -44,8 +44,23 @@ func (c *cluster) compare() (string, error) {
 		c.t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err = cmd.Command().Run(c.t.Context(), []string{"compare", "--server", c.nodes[0].cfg.Advertise, "--tls", dir}, &out, &out)
+	err = cmd.Command().Run(c.t.Context(), []string{"compare", "--server", n.cfg.Advertise, "--tls", dir}, &out, &out)
 	return out.String(), err
+}
+
+func TestCompareRightAfterALeaderIsLost(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	leader, follower := c.roles(0)
+	leader.kill(t)
+
+	_, err := c.compareAt(follower)
+
+	want := "node " + leader.cfg.Node + " was not compared"
+	if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "--timeout") {
+		t.Errorf("got the error %v, want %q, and no advice to wait longer", err, want)
+	}
 }
 
 // A cluster is restored from copies, but one node gets its state store from the time after them.
@@ -72,7 +87,7 @@ func TestReplicaThatDiffersStopsServing(t *testing.T) {
 		}
 	})
 	c.talk(7, 1)
-	eventually(t, "equal checksums", func() bool { _, err := c.compare(); return err == nil })
+	eventually(t, "equal checksums", func() bool { _, err := c.compareAt(c.nodes[0]); return err == nil })
 	later, ends := filepath.Join(odd.cfg.Data, "state"), map[uint32]uint64{}
 	for shard := range uint32(roomShards + 1) {
 		ends[shard] = odd.Shard(shard).LastIndex()
@@ -93,7 +108,7 @@ func TestReplicaThatDiffersStopsServing(t *testing.T) {
 	c.ready(odd)
 	e, f := c.attach(odd, 77, 1), c.feed(odd, 77)
 	eventually(t, "the command to fail", func() bool {
-		_, err := c.compare()
+		_, err := c.compareAt(c.nodes[0])
 		return err != nil && strings.Contains(err.Error(), "follow the runbook replica-differs")
 	})
 	differs := func() bool { err := odd.Ready(); return err != nil && strings.Contains(err.Error(), "replica-differs") }
@@ -118,7 +133,7 @@ func TestReplicaThatDiffersStopsServing(t *testing.T) {
 func TestReplicasAreNotComparedBelowLevel3(t *testing.T) {
 	t.Parallel()
 	c, _ := startFirstRelease(t)
-	if out, err := c.compare(); err == nil || !strings.Contains(err.Error(), "needs level 3") {
+	if out, err := c.compareAt(c.nodes[0]); err == nil || !strings.Contains(err.Error(), "needs level 3") {
 		t.Errorf("%s, %v", out, err)
 	}
 }

@@ -115,15 +115,23 @@ func (p peerService) BeginChecksum(ctx context.Context, req *rpc.BeginChecksumRe
 func (o operatorService) CompareReplicas(ctx context.Context, req *rpc.BeginChecksumRequest) (*rpc.BeginChecksumResponse, error) {
 	shard := o.s.shards.Serving(req.GetShard())
 	leader, address, hasLeader := o.s.directory.Leader(req.GetShard())
+	noLeader := &rpc.BeginChecksumResponse{Code: uint32(protocol.NoLeader), Message: "this node reaches no leader of the shard; try again when it has one"}
+
 	switch {
 	case hasLeader && leader != o.s.cfg.Self.GetId() && (shard == nil || shard.Allows(rpc.LevelChecksums)):
 		conn, err := o.s.peers.Conn(address)
 		if err != nil {
 			return nil, err
 		}
-		return rpc.NewPeerClient(conn).BeginChecksum(ctx, req)
+
+		// The leader may have just died. The caller would take that error for this node's.
+		res, err := rpc.NewPeerClient(conn).BeginChecksum(ctx, req)
+		if status.Code(err) == codes.Unavailable {
+			return noLeader, nil
+		}
+		return res, err
 	case !hasLeader && shard == nil && rpc.PlacementOf(o.s.shards.State(), req.GetShard()) != nil:
-		return &rpc.BeginChecksumResponse{Code: uint32(protocol.NoLeader), Message: "this node reaches no leader of the shard; try again when it has one"}, nil
+		return noLeader, nil
 	}
 
 	// Either this node leads the shard, or BeginChecksum gives the reason for refusing: the shard is unknown, its level is

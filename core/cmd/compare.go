@@ -22,8 +22,11 @@ func compare(ctx context.Context, c operator.Call, o *operator.Options) error {
 		return fmt.Errorf("core node %s is not a member of a cluster yet; choose another node with --server", o.Server)
 	}
 	err = survey.Agreement(sums)
-	if errors.Is(err, survey.ErrNotCompared) {
+	switch {
+	case errors.Is(err, survey.ErrNotCompared) && ctx.Err() != nil:
 		err = fmt.Errorf("%w; use a longer --timeout", err)
+	case errors.Is(err, survey.ErrNotCompared):
+		err = fmt.Errorf("%w; barrage core status shows which nodes are down", err)
 	}
 	return errors.Join(printChecksums(c.Call, sums), err)
 }
