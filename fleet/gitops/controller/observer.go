@@ -23,7 +23,7 @@ type observer struct {
 
 	judge        *gate.Judge    // nil: no gate is evaluated
 	repo         *rollout.Repo  // set with judge
-	version      string         // that is to be rolled out; set with judge
+	fleetFile    []byte         // that is to be rolled out; set with judge
 	canaryConfig *canary.Config // nil: no wave wants a canary
 	canary       *canary.Canary // nil while no wave has moved
 
@@ -184,19 +184,27 @@ func (obs *observer) undoneBaseline(wave int, cluster string) string {
 	return ""
 }
 
-// aftermath is how long the harm of a withdrawn attempt may outlast its rollback, as a backlog does.
-const aftermath = 10 * time.Minute
+const (
+	// aftermath is how long the harm of a withdrawn attempt may outlast its rollback, as a backlog does.
+	aftermath = 10 * time.Minute
+	// maxWatch bounds the wait before a repetition. Each new plan has a new judge, whose watch begins again.
+	maxWatch = 30 * time.Minute
+)
 
-// withdrawnAttempt returns gate.Reading.Withdrawn and gate.Reading.RepeatsAfter, during the aftermath of an attempt.
+// withdrawnAttempt returns gate.Reading.Withdrawn and gate.Reading.RepeatsAfter.
 func (obs *observer) withdrawnAttempt() (baseline, repeatsAfter string) {
 	records, _ := obs.repo.Rollouts() // the step reports the error
-	if len(records) == 0 || !records[0].Retried || time.Since(records[0].Updated) > aftermath {
+	if len(records) == 0 || !records[0].Retried {
 		return "", ""
 	}
 
 	last := records[0]
-	if last.Version == obs.version && !last.UnderWay() {
+	age := time.Since(last.Updated)
+	if age <= aftermath {
+		baseline = last.Moved[0].Before
+	}
+	if age <= maxWatch && !last.UnderWay() && isRolloutOf(obs.repo, last, obs.fleetFile) {
 		repeatsAfter = last.Evidence
 	}
-	return last.Moved[0].Before, repeatsAfter
+	return baseline, repeatsAfter
 }

@@ -48,6 +48,10 @@ func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 	}
 
 	newest := records[0]
+	if newest.Reverted != "" && newest.Retried {
+		return nil, fmt.Errorf("%s was withdrawn by %s, and will begin again while the fleet file asks for it; to stop that, revert the change, or merge a file %s",
+			newest.Title, newest.Reverted[:12], rollout.PausedFile)
+	}
 	if newest.Reverted != "" {
 		return nil, fmt.Errorf("%s was already rolled back by %s; to run an older version, change the fleet file and roll it out", newest.Title, newest.Reverted[:12])
 	}

@@ -211,7 +211,7 @@ func (r *Runner) prepare(ctx context.Context) error {
 		if r.continues() && r.Options.rendersAsBegun(r.Repo, r.job.Version) {
 			r.job.Version = r.Repo.Unfinished().Version
 		}
-		r.observer.version = r.job.Version
+		r.observer.fleetFile = r.Text
 	}
 
 	r.plan = plan
@@ -241,9 +241,11 @@ func (r *Runner) continues() bool { return continuesRollout(r.Repo, r.Text) }
 
 func continuesRollout(repo *rollout.Repo, fleetFile []byte) bool {
 	rec := repo.Unfinished()
-	if rec == nil {
-		return false
-	}
+	return rec != nil && isRolloutOf(repo, rec, fleetFile)
+}
+
+// isRolloutOf reports whether a fleet file asks for the same rollout as rec.
+func isRolloutOf(repo *rollout.Repo, rec *rollout.Record, fleetFile []byte) bool {
 	same, err := sameRollout(repo.Describing(rec), fleetFile)
 	return err == nil && same
 }

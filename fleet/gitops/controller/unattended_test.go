@@ -237,6 +237,91 @@ func TestProblemThatAnEarlierWaveCausedIsNotOlder(t *testing.T) {
 	})
 }
 
+// untilWithdrawn lets time pass until an attempt is withdrawn, and returns that time.
+func (u *unattended) untilWithdrawn() time.Time {
+	u.Helper()
+	for began := time.Now(); !strings.Contains(strings.Join(u.subjects, "\n"), "was withdrawn"); u.tick() {
+		if time.Since(began) > time.Hour {
+			u.Fatal("no attempt is withdrawn")
+		}
+	}
+	return time.Now()
+}
+
+func TestProblemThatEndedExcusesNoneThatStays(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		// The image stops a webhook for good. The old version has one backlog there while it is watched.
+		var withdrawnAt time.Time
+		u.editReading = func(reading *gate.Reading) {
+			backlog := problem.Item{Kind: problem.WebhookBehind, Subject: "webhook shop"}
+			if age := time.Since(withdrawnAt); u.clusters[eu].runs.image == d.image || 5*time.Minute < age && age < 8*time.Minute {
+				reading.Problems = append(reading.Problems, backlog)
+			}
+		}
+
+		u.merge(d)
+		withdrawnAt = u.untilWithdrawn()
+		u.pass(80 * time.Minute)
+
+		u.wantCommits("for wave 1", 2)
+		u.wantCommits("for wave 2", 0)
+		u.wantCommits("was rolled back", 1)
+	})
+}
+
+// flapBacklog lists a backlog for three minutes in every eight. The first one begins during the first wave.
+func (u *unattended) flapBacklog() {
+	began := time.Now()
+	u.editReading = func(reading *gate.Reading) {
+		if phase := time.Since(began) % (8 * time.Minute); 4*time.Minute <= phase && phase < 7*time.Minute {
+			reading.Problems = append(reading.Problems, problem.Item{Kind: problem.WebhookBehind, Subject: "webhook a"})
+		}
+	}
+}
+
+func TestOtherMergesDoNotShortenTheWatch(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for name, test := range map[string]struct {
+		after time.Duration
+		edit  func(*draft)
+	}{
+		"more capacity": {2 * time.Minute, func(d *draft) { d.bounds[ap].max = 30 }},
+		"a comment":     {9 * time.Minute, func(d *draft) { d.more = "# note\n" }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leaveAlone(t, func(u *unattended, d draft) {
+				u.flapBacklog()
+				u.merge(d)
+				u.untilWithdrawn()
+
+				u.pass(test.after)
+				test.edit(&d)
+				u.merge(d)
+				u.pass(time.Hour)
+
+				u.wantEverywhere(d.service)
+			})
+		})
+	}
+}
+
+func TestRollbackBetweenAttemptsSaysWhatStopsTheNext(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.flapBacklog()
+		u.merge(d)
+		u.untilWithdrawn()
+		u.pass(2 * time.Minute)
+
+		err := u.tryRollback(Rollback{})
+
+		if err == nil || !strings.Contains(err.Error(), "will begin again") {
+			t.Errorf("got the error %v, want one that warns of the next attempt", err)
+		}
+	})
+}
+
 func TestOldVersionIsWatchedOnlyBeforeARepetition(t *testing.T) {
 	need.Tier(t, need.Slow)
 	leaveAlone(t, func(u *unattended, d draft) {

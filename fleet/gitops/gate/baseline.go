@@ -21,6 +21,9 @@ const (
 	olderAfter = 2 * experience.Window
 	// minCauseAge is the same for the cause of a problem that was not listed yet. A single burst seems to last that long.
 	minCauseAge = watch.WindowLength
+	// watchLength is how long the old version is watched before an attempt is repeated. So it also bounds how long a problem
+	// has lasted that came and went.
+	watchLength = 10 * time.Minute
 )
 
 // A baseline is a cluster's service before its wave. It is stored in Git, where later releases must be able to read it.
@@ -29,6 +32,7 @@ type baseline struct {
 	Users    float64              `json:"users,omitempty"`
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
 	Problems []string             `json:"problems,omitempty"`  // keys of troubles
+	Ended    []string             `json:"ended,omitempty"`     // those of Problems that had come and gone
 	Listed   bool                 `json:"listed,omitempty"`    // the cluster's list of problems was read
 	BackEnds bool                 `json:"back_ends,omitempty"` // its edges had served the server API
 
@@ -87,6 +91,14 @@ func (h *history) noteOlderCases(now time.Time, isChangeRunning bool) {
 	}
 }
 
+// noteWatch counts how long the old version has been watched without a gap.
+func (h *history) noteWatch() {
+	h.watchedFor += h.elapsed
+	if h.RepeatsAfter == "" || h.elapsed > baselineLength {
+		h.watchedFor = 0
+	}
+}
+
 // olderTroubles returns the keys of the present troubles and of the remembered cases, sorted.
 func (h *history) olderTroubles() []string {
 	keys := slices.AppendSeq(h.troubles.keys(), maps.Keys(h.olderCases))
@@ -119,7 +131,7 @@ func (h *history) baselineMissing() string {
 			return "checking whether this ends without the change: " + found.text
 		}
 	}
-	if strings.Contains(h.RepeatsAfter, listedPrefix) {
+	if strings.Contains(h.RepeatsAfter, listedPrefix) && h.watchedFor < watchLength {
 		return "checking which problems come and go without the change"
 	}
 	if h.users > 0 && h.newest().at.Sub(h.began) < minBaseline {
@@ -145,6 +157,12 @@ func (r *round) baseline(h *history) *baseline {
 		BackEnds:  h.lifetime().requests > 0,
 		Publishes: rounded(h.scale() * max(recent.rates().all.accepted, h.lifetimeRates().all.accepted)),
 		Percent:   map[string]float64{},
+	}
+
+	for _, key := range b.Problems {
+		if found := h.troubles.byKey[key]; found == nil || !found.present {
+			b.Ended = append(b.Ended, key)
+		}
 	}
 
 	// What began during a withdrawn attempt may be that attempt's doing, even if it is listed only in the next one.

@@ -40,6 +40,7 @@ type history struct {
 
 	unchangedSince time.Time       // since when it has been watched while no cluster runs a change; zero: one does
 	olderCases     map[string]bool // the keys of the cases that it has had at such times, and of their kinds
+	watchedFor     time.Duration   // since Reading.RepeatsAfter was set
 }
 
 // A point has what the cluster's edges had counted by a time, since the history began.
@@ -92,6 +93,7 @@ func (h *history) add(now time.Time, reading Reading, canaries int) {
 	h.elapsed = now.Sub(h.newest().at)
 	h.unreadable.update(reading.Err != nil, h.elapsed, olderAfter)
 	h.troubles.add(now, h.elapsed, reading)
+	h.noteWatch()
 
 	// A drained region sends away its users and the canary, so only its symptoms are left to judge.
 	h.drained = false

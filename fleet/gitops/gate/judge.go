@@ -50,7 +50,7 @@ type Reading struct {
 	// Withdrawn is the Verdict.Before of an attempt that has just been withdrawn. Problems that it lacks may be that attempt's aftermath.
 	Withdrawn string
 	// RepeatsAfter is the evidence against that attempt, if it is rolled back and its version is next. If that names a listed
-	// problem, the wave waits while this is set, because only time shows whether the old version gets the problem too.
+	// problem, the wave waits for watchLength, because only time shows whether the old version gets the problem too.
 	RepeatsAfter string
 
 	Hurry bool // the rollout goes back, so an older problem does not pause it

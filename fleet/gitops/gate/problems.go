@@ -46,6 +46,8 @@ type trouble struct {
 	patience time.Duration
 	since    time.Time
 
+	stayedSince time.Time // since when it has been present without a gap
+
 	causedAtMs int64 // the earliest problem.Item.SinceMs; 0: unknown
 
 	isListed     bool
@@ -75,10 +77,14 @@ func (ts *troubles) add(now time.Time, elapsed time.Duration, reading Reading) {
 	}
 	for key, next := range found {
 		next.since = now
+		next.stayedSince = now
 		if known := ts.byKey[key]; known != nil {
 			next.persistence = known.persistence
 			next.since = known.since
 			next.causedAtMs = earliestMs(known.causedAtMs, next.causedAtMs) // the process that knew the date may have gone
+			if known.present {
+				next.stayedSince = known.stayedSince
+			}
 		}
 		ts.byKey[key] = next
 	}
@@ -230,6 +236,10 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 		isCase := found.caseOf != ""
 
 		switch {
+		case slices.Contains(before.Ended, key) && !slices.Contains(before.Ended, found.caseOf):
+			// It has ended without the change, so it must end with it too. If its whole kind had ended, that speaks for it.
+			hasStayed := r.now.Sub(found.stayedSince) >= watchLength
+			harms = append(harms, harm{text: found.text, lasting: hasStayed, isProblem: true, isSilence: found.isSilence, unproven: true})
 		case isCase && (wasThere || mayHaveBeenThere || !before.had(found.caseOf, h.troubles.byKey[found.caseOf])):
 			// Its kind speaks for it.
 		case isCase:

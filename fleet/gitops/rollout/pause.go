@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// pausedFile pauses every rollout while the source branch has it. Its content is the reason.
-const pausedFile = "fleet/paused"
+// PausedFile pauses every rollout while the source branch has it. Its content is the reason.
+const PausedFile = "fleet/paused"
 
-// pauseName matches the names that mean the same as pausedFile. People type it from memory, and editors add an extension.
+// pauseName matches the names that mean the same as PausedFile. People type it from memory, and editors add an extension.
 // Other names may mean something else: a script pause, a manual pause.md, or paused.off.
 var pauseName = regexp.MustCompile(`(?i)^paused(\.txt|\.md)?$`)
 
@@ -21,7 +21,7 @@ var pauseName = regexp.MustCompile(`(?i)^paused(\.txt|\.md)?$`)
 func (r *Repo) Paused() string {
 	files, _, err := r.pauseFiles()
 	if err != nil {
-		return fmt.Sprintf("%s cannot be read: %v", pausedFile, err)
+		return fmt.Sprintf("%s cannot be read: %v", PausedFile, err)
 	}
 
 	var reasons []string
@@ -31,7 +31,7 @@ func (r *Repo) Paused() string {
 	return strings.Join(reasons, "; ")
 }
 
-// pauseReason names the file unless it is pausedFile, because its author may not have meant to pause.
+// pauseReason names the file unless it is PausedFile, because its author may not have meant to pause.
 func (r *Repo) pauseReason(file string) string {
 	text, err := r.Show(r.heads[r.Source], file)
 	if err != nil {
@@ -39,7 +39,7 @@ func (r *Repo) pauseReason(file string) string {
 	}
 
 	reason := cmp.Or(strings.TrimSpace(string(text)), "no reason is given")
-	if file != pausedFile {
+	if file != PausedFile {
 		return file + ": " + reason
 	}
 	return reason
@@ -49,14 +49,14 @@ func (r *Repo) pauseReason(file string) string {
 func (r *Repo) PauseWarnings() (warnings []string) {
 	_, similar, _ := r.pauseFiles() // Paused reports the error
 	for _, file := range similar {
-		warnings = append(warnings, fmt.Sprintf("%s does not pause rollouts; if it should, rename it to %s", file, pausedFile))
+		warnings = append(warnings, fmt.Sprintf("%s does not pause rollouts; if it should, rename it to %s", file, PausedFile))
 	}
 	return warnings
 }
 
 // pauseFiles returns the files and folders beside the fleet file that pause rollouts, and those that only have a similar name.
 func (r *Repo) pauseFiles() (pausing, similar []string, err error) {
-	folder := path.Dir(pausedFile)
+	folder := path.Dir(PausedFile)
 	names, err := r.git.Names(r.heads[r.Source], folder)
 
 	for _, name := range names {
@@ -72,7 +72,7 @@ func (r *Repo) pauseFiles() (pausing, similar []string, err error) {
 
 // Pause stops every rollout, by one commit.
 func (r *Repo) Pause(ctx context.Context, reason string) (commit string, err error) {
-	return r.commit(ctx, Change{Folders: []string{pausedFile}, Files: map[string][]byte{pausedFile: []byte(reason + "\n")}, Subject: "fleet: rollouts are paused", Body: reason}, r.Source)
+	return r.commit(ctx, Change{Folders: []string{PausedFile}, Files: map[string][]byte{PausedFile: []byte(reason + "\n")}, Subject: "fleet: rollouts are paused", Body: reason}, r.Source)
 }
 
 // Resume removes every file that pauses rollouts. It returns ErrNothing if they were not paused.

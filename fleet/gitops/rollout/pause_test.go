@@ -31,7 +31,7 @@ func TestOtherSpellingsPause(t *testing.T) {
 func TestResumeEndsEveryPause(t *testing.T) {
 	url := remote(t)
 	byHand(t, url, "fleet/paused.txt", "a match is on", "")
-	byHand(t, url, pausedFile, "another match is on", "")
+	byHand(t, url, PausedFile, "another match is on", "")
 	r := clone(t, url, "")
 
 	if _, err := r.Resume(t.Context()); err != nil {

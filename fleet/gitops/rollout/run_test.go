@@ -237,7 +237,7 @@ func TestPausedWithoutAReasonThatCanBeRead(t *testing.T) {
 	if why := r.Paused(); why != "" {
 		t.Fatal(why)
 	}
-	byHand(t, url, pausedFile+"/by-hand", "", "")
+	byHand(t, url, PausedFile+"/by-hand", "", "")
 	if why := clone(t, url, "").Paused(); !strings.Contains(why, "cannot be read") {
 		t.Errorf("%q", why)
 	}
