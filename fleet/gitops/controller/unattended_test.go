@@ -237,15 +237,20 @@ func TestProblemThatAnEarlierWaveCausedIsNotOlder(t *testing.T) {
 	})
 }
 
-// untilWithdrawn lets time pass until an attempt is withdrawn, and returns that time.
-func (u *unattended) untilWithdrawn() time.Time {
+// untilTrue lets time pass until a condition holds.
+func (u *unattended) untilTrue(what string, holds func() bool) {
 	u.Helper()
-	for began := time.Now(); !strings.Contains(strings.Join(u.subjects, "\n"), "was withdrawn"); u.tick() {
+	for began := time.Now(); !holds(); u.tick() {
 		if time.Since(began) > time.Hour {
-			u.Fatal("no attempt is withdrawn")
+			u.Fatalf("an hour has passed without %s; the controller says: %s, %v", what, u.waits, u.err)
 		}
 	}
-	return time.Now()
+}
+
+// untilCommits lets time pass until count commits have a text in their subject.
+func (u *unattended) untilCommits(text string, count int) {
+	u.Helper()
+	u.untilTrue("a commit with "+text, func() bool { return strings.Count(strings.Join(u.subjects, "\n"), text) >= count })
 }
 
 func TestProblemThatEndedExcusesNoneThatStays(t *testing.T) {
@@ -261,7 +266,8 @@ func TestProblemThatEndedExcusesNoneThatStays(t *testing.T) {
 		}
 
 		u.merge(d)
-		withdrawnAt = u.untilWithdrawn()
+		u.untilCommits("was withdrawn", 1)
+		withdrawnAt = time.Now()
 		u.pass(80 * time.Minute)
 
 		u.wantCommits("for wave 1", 2)
@@ -270,14 +276,92 @@ func TestProblemThatEndedExcusesNoneThatStays(t *testing.T) {
 	})
 }
 
+func TestEndedProblemsThatTakeTurnsEndTheAttempt(t *testing.T) {
+	need.Tier(t, need.Slow)
+	backlog := func(name string) problem.Item {
+		return problem.Item{Kind: problem.WebhookBehind, Subject: "webhook " + name}
+	}
+
+	leaveAlone(t, func(u *unattended, d draft) {
+		began := time.Now()
+		var withdrawnAt time.Time
+		u.editReading = func(reading *gate.Reading) {
+			reading.Problems = append(reading.Problems, backlog("old"))
+			switch age := time.Since(withdrawnAt); {
+			case u.clusters[eu].runs.image == d.image:
+				turn := int(time.Since(began) / (4 * time.Minute))
+				reading.Problems = append(reading.Problems, backlog([]string{"a", "b"}[turn%2]))
+			case 5*time.Minute < age && age < 8*time.Minute:
+				reading.Problems = append(reading.Problems, backlog("a"), backlog("b"))
+			}
+		}
+
+		u.merge(d)
+		u.untilCommits("was withdrawn", 1)
+		withdrawnAt = time.Now()
+		u.untilCommits("was rolled back", 1)
+
+		u.wantCommits("for wave 2", 0)
+	})
+}
+
+func TestSecondAttemptSurvivesInterruptions(t *testing.T) {
+	need.Tier(t, need.Slow)
+	pause := func(length time.Duration) func(*unattended) {
+		return func(u *unattended) {
+			_, err := u.openRepo().Pause(u.Context(), "lunch")
+			u.check(err)
+			u.pass(length)
+			_, err = u.openRepo().Resume(u.Context())
+			u.check(err)
+		}
+	}
+	restart := func(u *unattended) {
+		u.restart()
+		u.watcher.Options.standIn = u
+	}
+
+	for name, test := range map[string]struct {
+		wave      string
+		commits   int
+		interrupt func(*unattended)
+	}{
+		"a restart in the first wave":          {"for wave 1", 2, restart},
+		"a pause in the first wave":            {"for wave 1", 2, pause(3 * time.Minute)},
+		"a pause from one backlog to the next": {"for wave 3", 1, pause(16 * time.Minute)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leaveAlone(t, func(u *unattended, d draft) {
+				isListed := u.flapBacklog()
+				u.merge(d)
+				u.untilCommits(test.wave, test.commits)
+				u.untilTrue("a gap", func() bool { return !isListed() })
+				u.untilTrue("a backlog", isListed)
+				u.pass(time.Minute)
+
+				test.interrupt(u)
+				u.pass(time.Hour)
+
+				u.wantEverywhere(d.service)
+			})
+		})
+	}
+}
+
 // flapBacklog lists a backlog for three minutes in every eight. The first one begins during the first wave.
-func (u *unattended) flapBacklog() {
+func (u *unattended) flapBacklog() (isListed func() bool) {
 	began := time.Now()
+	isListed = func() bool {
+		phase := time.Since(began) % (8 * time.Minute)
+		return 4*time.Minute <= phase && phase < 7*time.Minute
+	}
+
 	u.editReading = func(reading *gate.Reading) {
-		if phase := time.Since(began) % (8 * time.Minute); 4*time.Minute <= phase && phase < 7*time.Minute {
+		if isListed() {
 			reading.Problems = append(reading.Problems, problem.Item{Kind: problem.WebhookBehind, Subject: "webhook a"})
 		}
 	}
+	return isListed
 }
 
 func TestOtherMergesDoNotShortenTheWatch(t *testing.T) {
@@ -293,7 +377,7 @@ func TestOtherMergesDoNotShortenTheWatch(t *testing.T) {
 			leaveAlone(t, func(u *unattended, d draft) {
 				u.flapBacklog()
 				u.merge(d)
-				u.untilWithdrawn()
+				u.untilCommits("was withdrawn", 1)
 
 				u.pass(test.after)
 				test.edit(&d)
@@ -311,7 +395,7 @@ func TestRollbackBetweenAttemptsSaysWhatStopsTheNext(t *testing.T) {
 	leaveAlone(t, func(u *unattended, d draft) {
 		u.flapBacklog()
 		u.merge(d)
-		u.untilWithdrawn()
+		u.untilCommits("was withdrawn", 1)
 		u.pass(2 * time.Minute)
 
 		err := u.tryRollback(Rollback{})

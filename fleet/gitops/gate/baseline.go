@@ -99,6 +99,20 @@ func (h *history) noteWatch() {
 	}
 }
 
+// recallCases remembers the cases in the baseline of an earlier wave. A restart or a pause has made the history forget them.
+func (h *history) recallCases(earlier *baseline) {
+	if earlier == nil {
+		return
+	}
+
+	for _, key := range earlier.Problems {
+		if kind, _, isCase := strings.Cut(key, keySeparator); isCase {
+			h.olderCases[key] = true
+			h.olderCases[kind] = true
+		}
+	}
+}
+
 // olderTroubles returns the keys of the present troubles and of the remembered cases, sorted.
 func (h *history) olderTroubles() []string {
 	keys := slices.AppendSeq(h.troubles.keys(), maps.Keys(h.olderCases))

@@ -196,10 +196,20 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 
 // baselines returns the value of Verdict.Before.
 func (r *round) baselines(readings []Reading, histories map[string]*history) string {
+	var ofEarlierWaves []map[string]*baseline
+	for _, reading := range readings {
+		if reading.Phase != Unchanged {
+			ofEarlierWaves = append(ofEarlierWaves, parseBaselines(reading.Before))
+		}
+	}
+
 	byCluster := map[string]*baseline{}
 	for _, reading := range readings {
 		if reading.Phase != Unchanged {
 			continue
+		}
+		for _, earlier := range ofEarlierWaves {
+			histories[reading.Cluster].recallCases(earlier[reading.Cluster])
 		}
 
 		// What a change has broken must not count as an older problem of the next one, which may have the same fault.

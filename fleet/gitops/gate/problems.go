@@ -46,8 +46,6 @@ type trouble struct {
 	patience time.Duration
 	since    time.Time
 
-	stayedSince time.Time // since when it has been present without a gap
-
 	causedAtMs int64 // the earliest problem.Item.SinceMs; 0: unknown
 
 	isListed     bool
@@ -77,14 +75,10 @@ func (ts *troubles) add(now time.Time, elapsed time.Duration, reading Reading) {
 	}
 	for key, next := range found {
 		next.since = now
-		next.stayedSince = now
 		if known := ts.byKey[key]; known != nil {
 			next.persistence = known.persistence
 			next.since = known.since
 			next.causedAtMs = earliestMs(known.causedAtMs, next.causedAtMs) // the process that knew the date may have gone
-			if known.present {
-				next.stayedSince = known.stayedSince
-			}
 		}
 		ts.byKey[key] = next
 	}
@@ -238,8 +232,7 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 		switch {
 		case slices.Contains(before.Ended, key) && !slices.Contains(before.Ended, found.caseOf):
 			// It has ended without the change, so it must end with it too. If its whole kind had ended, that speaks for it.
-			hasStayed := r.now.Sub(found.stayedSince) >= watchLength
-			harms = append(harms, harm{text: found.text, lasting: hasStayed, isProblem: true, isSilence: found.isSilence, unproven: true})
+			harms = append(harms, harm{text: found.text, lasting: t.returnedFor >= watchLength, isProblem: true, isSilence: found.isSilence, unproven: true})
 		case isCase && (wasThere || mayHaveBeenThere || !before.had(found.caseOf, h.troubles.byKey[found.caseOf])):
 			// Its kind speaks for it.
 		case isCase:
@@ -259,6 +252,16 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 		}
 	}
 	return harms, older
+}
+
+// noteReturns counts how long problems that had ended have been back without a gap.
+func (t *trial) noteReturns(h *history) {
+	ended := t.baselineOf(h.Cluster).Ended
+	if slices.ContainsFunc(h.troubles.keys(), func(key string) bool { return slices.Contains(ended, key) }) {
+		t.returnedFor += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
+	} else {
+		t.returnedFor = 0
+	}
 }
 
 // isNewInControl reports whether an unchanged region has got a trouble too.

@@ -57,6 +57,7 @@ type trial struct {
 	usersSeen    bool          // a user has been connected since the wave was ready
 	backEndsSeen bool          // the server API has served a request since the wave was ready
 	blockedFor   time.Duration // for how long harm has been waited out in total
+	returnedFor  time.Duration // see noteReturns
 	disconnected persistence
 }
 
@@ -91,6 +92,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 
 	t.usersSeen = t.usersSeen || h.users > 0
 	t.notePeak(r, h)
+	t.noteReturns(h)
 	if t.excused != "" {
 		t.blockedFor += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
 	}
