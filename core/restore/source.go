@@ -108,7 +108,7 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 
 	found, err := location.Find(ctx, name, all.Stdin, all.Scratch, all.Network)
 	for _, file := range found.Ignored {
-		all.Log.Warn(location.IgnoredWarning, "file", file)
+		all.Log.Warn(location.IgnoredWarning, "file", file) //nolint:sloglint // it is a constant, which fleet restore shares
 	}
 	if err != nil {
 		return err
