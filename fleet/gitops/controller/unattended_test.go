@@ -209,6 +209,76 @@ func TestOlderProblemThatFlapsStopsNoGoodChange(t *testing.T) {
 	}
 }
 
+// flapHook lets the moderation hook of eu fail for three minutes in every period, for the first time after a delay.
+func (u *unattended) flapHook(delay, period time.Duration) (isDown func() bool) {
+	first := time.Now().Add(delay)
+	isDown = func() bool { return !time.Now().Before(first) && time.Since(first)%period < 3*time.Minute }
+
+	u.editReading = func(reading *gate.Reading) {
+		if isDown() {
+			began := time.Now().Add(-(time.Since(first) % period))
+			reading.Problems = append(reading.Problems, problem.Item{Kind: problem.HookNotAnswering, Region: "eu", SinceMs: began.UnixMilli()})
+		}
+	}
+	return isDown
+}
+
+func TestFlakyHookStopsNoGoodChange(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for _, period := range []time.Duration{6 * time.Minute, 9 * time.Minute} {
+		for _, delay := range []time.Duration{time.Minute, 3 * time.Minute} {
+			t.Run(fmt.Sprintf("after %s and every %s", delay, period), func(t *testing.T) {
+				leaveAlone(t, func(u *unattended, d draft) {
+					u.flapHook(delay, period)
+
+					u.merge(d)
+					u.pass(70 * time.Minute)
+
+					u.wantEverywhere(d.service)
+				})
+			})
+		}
+	}
+}
+
+func TestFlakyHookThatRefusesMessagesBarsNoImage(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		isDown := u.flapHook(5*time.Minute, 9*time.Minute)
+		u.merge(d)
+
+		for range time.Hour / tickLength {
+			u.clusters[eu].users.Failed = 0
+			if isDown() {
+				u.clusters[eu].users.Failed = 10
+			}
+			u.tick()
+		}
+
+		u.wantCommits("for wave 1", 2)
+		u.wantText(fmt.Sprint(u.err), "status lists hook-not-answering")
+		u.wantText(fmt.Sprint(u.err), "its image is not barred")
+	})
+}
+
+func TestImageThatCannotReachItsHookStaysInTheFirstWave(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.editReading = func(reading *gate.Reading) {
+			if u.clusters[eu].runs.image == d.image {
+				reading.Problems = append(reading.Problems, problem.Item{Kind: problem.HookNotAnswering, Region: "eu"})
+			}
+		}
+
+		u.merge(d)
+		u.pass(time.Hour)
+
+		u.wantCommits("for wave 1", 2)
+		u.wantCommits("for wave 2", 0)
+		u.wantCommits("was rolled back", 1)
+	})
+}
+
 func TestProblemThatAnEarlierWaveCausedIsNotOlder(t *testing.T) {
 	need.Tier(t, need.Slow)
 	wordList := func(name string) problem.Item {

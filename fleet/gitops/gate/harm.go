@@ -102,7 +102,7 @@ type harm struct {
 	// Of a trouble.
 	isProblem bool
 	isSilence bool
-	unproven  bool // it has come late or elsewhere too, so it may have another cause
+	unproven  bool // it may have another cause than the change
 }
 
 // refusalTexts describe the symptoms in which users are refused as if it were their own fault. The canary has its own issuer

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
-	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 )
 
 const (
 	// problemPatience outlasts what a replacement of pods causes. Status lists errors for a minute after the last one.
 	problemPatience = 90 * time.Second
-	// promptWithin is how close to a wave's readiness a problem shows that the change brings at once. Status lists a high rate only after 90 s.
+	// promptWithin is how close to a wave's readiness a trouble shows that the change brings at once.
 	promptWithin = 3 * time.Minute
 
 	// minRestarts is how often containers must restart to count as crashing. So must a share minAffected of them.
@@ -43,15 +42,14 @@ type trouble struct {
 
 	caseOf   string // the key of its kind; empty: it is no case
 	text     string
+	origin   problem.Origin
 	patience time.Duration
 	since    time.Time
 
 	causedAtMs int64 // the earliest problem.Item.SinceMs; 0: unknown
 
 	isListed     bool
-	isListedLate bool // so its cause may be older than the wave, which a process that the wave has started cannot know
 	isEverywhere bool // it belongs to no region
-	isOnFewPods  bool // so the cause may be their machine
 	isSilence    bool // a process only does not respond, as when its machine fails
 }
 
@@ -104,7 +102,7 @@ func findListed(reading Reading) map[string]*trouble {
 		if known := found[key]; known == nil || known.isSilence {
 			found[key] = &trouble{
 				caseOf: caseOf, text: fmt.Sprintf("%s%s: %s", listedPrefix, item.Kind, item), patience: problemPatience,
-				isListed: true, isListedLate: isListedLate(item.Kind), isEverywhere: item.Region == "", isSilence: item.Unreachable(),
+				origin: item.Kind.Origin(), isListed: true, isEverywhere: item.Region == "", isSilence: item.Unreachable(),
 			}
 		}
 
@@ -147,12 +145,6 @@ func mayBeSame(a, b string) bool {
 // earliestMs returns the earlier of two times, of which 0 is unknown.
 func earliestMs(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// isListedLate reports whether status may list a problem only long after its cause began. A process that has reached
-// the staff's identity provider once does not report its outage, so that shows only at the next restart.
-func isListedLate(kind problem.Kind) bool {
-	return watch.IsReportedLate(kind) || kind == problem.StaffCannotSignIn
-}
-
 // findRestarts returns the parts whose containers keep restarting.
 func (ts *troubles) findRestarts(now time.Time, pods map[string]Restarts) map[string]*trouble {
 	podsOf := map[string]int{}
@@ -187,12 +179,18 @@ func (ts *troubles) findRestarts(now time.Time, pods map[string]Restarts) map[st
 
 	found := map[string]*trouble{}
 	for part, restarts := range recent {
-		if float64(restarts.Count) >= max(minRestarts, minAffected*float64(podsOf[part])) {
-			found["restarts of "+part] = &trouble{
-				text:        fmt.Sprintf("the containers of %s have restarted %d times (%s)", part, restarts.Count, restarts.Reason),
-				isOnFewPods: float64(restartingOf[part]) < minAffected*float64(podsOf[part]),
-			}
+		manyPods := minAffected * float64(podsOf[part])
+		if float64(restarts.Count) < max(minRestarts, manyPods) {
+			continue
 		}
+
+		// If only a few pods restart, the cause may be their machine.
+		origin := problem.OriginUncertain
+		if float64(restartingOf[part]) >= manyPods {
+			origin = problem.OriginInternal
+		}
+		text := fmt.Sprintf("the containers of %s have restarted %d times (%s)", part, restarts.Count, restarts.Reason)
+		found["restarts of "+part] = &trouble{text: text, origin: origin}
 	}
 	return found
 }
@@ -247,7 +245,7 @@ func (t *trial) findProblems(r *round, h *history) (harms []harm, older []string
 			cameWithChange := !t.tookOver && t.began.Sub(found.since) <= promptWithin && found.since.Sub(later(t.began, t.oldEdgesAt)) <= promptWithin
 			harms = append(harms, harm{
 				text: found.text, lasting: found.lasted >= found.patience, isProblem: true, isSilence: found.isSilence,
-				unproven: !cameWithChange || found.isListedLate || found.isEverywhere || found.isOnFewPods || t.isNewInControl(r, key),
+				unproven: found.origin != problem.OriginInternal || !cameWithChange || found.isEverywhere || t.isNewInControl(r, key),
 			})
 		}
 	}
@@ -261,6 +259,17 @@ func (t *trial) noteReturns(h *history) {
 		t.returnedFor += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
 	} else {
 		t.returnedFor = 0
+	}
+}
+
+// noteExternalCause records whether something fails that the cluster needs to serve its users.
+func (t *trial) noteExternalCause(r *round, h *history) {
+	for _, key := range h.troubles.keys() {
+		if found := h.troubles.byKey[key]; found.origin == problem.OriginExternal {
+			t.externalCause = found.text
+			t.externalAt = r.now
+			return
+		}
 	}
 }
 

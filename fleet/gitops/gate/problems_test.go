@@ -108,12 +108,35 @@ func TestProblemsAreCompared(t *testing.T) {
 			change: func(w *world) { w.eu.Problems = listed(problem.StaffCannotSignIn, "eu") },
 			within: 100 * time.Second, want: "failed: status lists staff-cannot-sign-in", unproven: true,
 		},
-		"one that is listed at once, and began while the wave was applied": {
-			change: func(w *world) {
-				w.eu.Problems = listedSince(problem.HookNotAnswering, "eu", w.now.Add(-20*time.Second))
-			},
-			within: 100 * time.Second, want: "failed: status lists hook-not-answering",
+		"one that began while the wave was applied": {
+			change: func(w *world) { w.eu.Problems = listedSince(problem.FilterRefused, "eu", w.now.Add(-20*time.Second)) },
+			within: 100 * time.Second, want: failedUnfiltered,
 		},
+		"a hook fails just then": {
+			change: func(w *world) { w.eu.Problems = listed(problem.HookNotAnswering, "eu") },
+			within: 100 * time.Second, want: "failed: status lists hook-not-answering", unproven: true,
+		},
+		"one that only a later release knows": {
+			change: func(w *world) { w.eu.Problems = listed("moon-too-low", "eu") },
+			within: 100 * time.Second, want: "failed: status lists moon-too-low", unproven: true,
+		},
+		"users suffer while a hook fails": {within: time.Minute, want: "status lists hook-not-answering", unproven: true, change: func(w *world) {
+			w.eu.Problems = listed(problem.HookNotAnswering, "eu")
+			w.eu.Failed = 25
+		}},
+		"users suffer long after it has recovered": {soak: 10 * time.Minute, within: 4 * time.Minute, want: "publishes are refused", change: func(w *world) {
+			w.eu.Problems = listed(problem.HookNotAnswering, "eu")
+			w.at(30*time.Second, func() { w.eu.Problems = nil })
+			w.at(2*time.Minute, func() { w.eu.Failed = 25 })
+		}},
+		"users suffer beside a problem that cannot be why": {within: time.Minute, want: "publishes are refused", change: func(w *world) {
+			w.eu.Problems = listed(problem.StaffCannotSignIn, "eu")
+			w.eu.Failed = 25
+		}},
+		"edges crash while a hook fails": {within: 40 * time.Second, want: "have restarted 3 times", change: func(w *world) {
+			w.eu.Problems = listed(problem.HookNotAnswering, "eu")
+			w.eu.CrashEvery = 12 * time.Second
+		}},
 		"the release before did not serve its problems": {
 			before: func(w *world) { w.eu.Old = true }, notUntil: 5 * time.Minute, within: 6 * time.Minute, want: "could not be read then",
 			change: func(w *world) {

@@ -66,11 +66,6 @@ func (r Rule) problemIn(group string) *rpc.Problem {
 	return r.Kind.About(r.by+" "+group, r.cause, group)
 }
 
-// IsReportedLate reports whether a process may report a problem of this kind only long after its cause began.
-func IsReportedLate(kind problem.Kind) bool {
-	return slices.ContainsFunc(Rules, func(r Rule) bool { return r.Kind == kind && (r.pendingFor > 0 || r.isAge) })
-}
-
 func exceeds(limit float64) func([]series) bool {
 	return func(m []series) bool { return m[0].value() > limit }
 }
