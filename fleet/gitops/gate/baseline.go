@@ -32,7 +32,8 @@ type baseline struct {
 	Users    float64              `json:"users,omitempty"`
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
 	Problems []string             `json:"problems,omitempty"`  // keys of troubles
-	Ended    []string             `json:"ended,omitempty"`     // those of Problems that had come and gone
+	Ended    []string             `json:"ended,omitempty"`     // those of Problems that had come and gone, even if they were back
+	Lasted   []string             `json:"lasted,omitempty"`    // those of Problems that had lasted long enough to stop a change
 	Listed   bool                 `json:"listed,omitempty"`    // the cluster's list of problems was read
 	BackEnds bool                 `json:"back_ends,omitempty"` // its edges had served the server API
 
@@ -64,8 +65,7 @@ func (b *baseline) had(key string, found *trouble) bool {
 // Nothing is learned while any cluster runs the change, because it can harm other regions through core.
 func (h *history) noteOlderCases(now time.Time, isChangeRunning bool) {
 	if h.runsChange() || h.elapsed > baselineLength {
-		h.unchangedSince = time.Time{}
-		h.olderCases = map[string]bool{}
+		h.forgetOlderCases()
 	}
 	if isChangeRunning {
 		h.unchangedSince = time.Time{}
@@ -88,7 +88,19 @@ func (h *history) noteOlderCases(now time.Time, isChangeRunning bool) {
 			h.olderCases[key] = true
 			h.olderCases[found.caseOf] = true
 		}
+
+		// A problem that the old version began without is not a standing one, even if it is listed when the wave begins.
+		beganInWatch := h.RepeatsAfter != "" && beganAtMs > h.unchangedSince.Add(minCauseAge).UnixMilli()
+		if found.isListed && found.caseOf == "" && beganInWatch {
+			h.passingKinds[key] = true
+		}
 	}
+}
+
+func (h *history) forgetOlderCases() {
+	h.unchangedSince = time.Time{}
+	h.olderCases = map[string]bool{}
+	h.passingKinds = map[string]bool{}
 }
 
 // noteWatch counts how long the old version has been watched without a gap.
@@ -105,10 +117,12 @@ func (h *history) recallCases(earlier *baseline) {
 		return
 	}
 
-	for _, key := range earlier.Problems {
-		if kind, _, isCase := strings.Cut(key, keySeparator); isCase {
-			h.olderCases[key] = true
-			h.olderCases[kind] = true
+	for _, key := range earlier.Lasted {
+		h.olderCases[key] = true
+	}
+	for _, key := range earlier.Ended {
+		if !strings.Contains(key, keySeparator) {
+			h.passingKinds[key] = true
 		}
 	}
 }
@@ -167,6 +181,7 @@ func (r *round) baseline(h *history) *baseline {
 		AtMs:      r.now.UnixMilli(),
 		Users:     h.allUsers(),
 		Problems:  h.olderTroubles(),
+		Lasted:    slices.Sorted(maps.Keys(h.olderCases)),
 		Listed:    h.Problems != nil,
 		BackEnds:  h.lifetime().requests > 0,
 		Publishes: rounded(h.scale() * max(recent.rates().all.accepted, h.lifetimeRates().all.accepted)),
@@ -174,7 +189,7 @@ func (r *round) baseline(h *history) *baseline {
 	}
 
 	for _, key := range b.Problems {
-		if found := h.troubles.byKey[key]; found == nil || !found.present {
+		if found := h.troubles.byKey[key]; found == nil || !found.present || h.passingKinds[key] {
 			b.Ended = append(b.Ended, key)
 		}
 	}

@@ -40,6 +40,7 @@ type history struct {
 
 	unchangedSince time.Time       // since when it has been watched while no cluster runs a change; zero: one does
 	olderCases     map[string]bool // the keys of the cases that it has had at such times, and of their kinds
+	passingKinds   map[string]bool // the keys of the kinds that have begun while the old version was watched
 	watchedFor     time.Duration   // since Reading.RepeatsAfter was set
 }
 
@@ -88,6 +89,7 @@ func (h *history) add(now time.Time, reading Reading, canaries int) {
 		h.points = []point{{at: now}}
 		h.edges = map[string]*edge{}
 		h.symptoms = map[experience.Symptom]persistence{}
+		h.forgetOlderCases()
 	}
 	h.Reading = reading
 	h.elapsed = now.Sub(h.newest().at)

@@ -80,6 +80,7 @@ type Verdict struct {
 	Before    string   // of an unchanged cluster: the baselines of all such clusters, on one line
 
 	Unproven bool // Broken may have another cause than the change
+	InOutage bool // that cause is an outage which harms users, so a second attempt would take their harm as its baseline
 	Missing  bool // it is not Known, although nothing seems wrong: Figures says what cannot be measured
 }
 
@@ -115,6 +116,7 @@ type round struct {
 	calmSince time.Time
 	disturbed bool                  // a cluster is being updated
 	controls  map[string][]*history // the clusters of the regions that have not changed, by region
+	outages   []*trouble            // of all clusters
 }
 
 // Observe takes a reading of every cluster, and returns their verdicts by name. canary is nil if none runs.
@@ -161,7 +163,7 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 	isChangeRunning := slices.ContainsFunc(readings, Reading.runsChange)
 	for _, reading := range readings {
 		if j.histories[reading.Cluster] == nil {
-			j.histories[reading.Cluster] = &history{olderCases: map[string]bool{}}
+			j.histories[reading.Cluster] = &history{}
 		}
 		j.histories[reading.Cluster].add(now, reading, canary(reading.Region, now).Connections)
 		j.histories[reading.Cluster].noteOlderCases(now, isChangeRunning)
@@ -187,6 +189,7 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 			delete(h.symptoms, experience.Late)
 			h.troubles.renewPatience()
 		}
+		r.outages = append(r.outages, h.troubles.outages()...)
 		if !changedRegions[reading.Region] && reading.Err == nil && !h.drained {
 			r.controls[reading.Region] = append(r.controls[reading.Region], h)
 		}

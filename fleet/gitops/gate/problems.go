@@ -262,17 +262,6 @@ func (t *trial) noteReturns(h *history) {
 	}
 }
 
-// noteExternalCause records whether something fails that the cluster needs to serve its users.
-func (t *trial) noteExternalCause(r *round, h *history) {
-	for _, key := range h.troubles.keys() {
-		if found := h.troubles.byKey[key]; found.origin == problem.OriginExternal {
-			t.externalCause = found.text
-			t.externalAt = r.now
-			return
-		}
-	}
-}
-
 // isNewInControl reports whether an unchanged region has got a trouble too.
 func (t *trial) isNewInControl(r *round, key string) bool {
 	for _, clusters := range r.controls {

@@ -16,7 +16,7 @@ const (
 	peakUsersMargin     = 20
 	peakPublishesFactor = 2
 	peakPublishesMargin = 10 // per second
-	// aftermath is how long a peak, an external problem or the trouble of other regions still explains harm when it has ended.
+	// aftermath is how long a peak, an outage or the trouble of other regions still explains harm when it has ended.
 	aftermath = time.Minute
 
 	// maxShared is how long a harm is waited out that unchanged regions have too. All regions share core, so the
@@ -54,14 +54,12 @@ type trial struct {
 	sharedSince time.Time // zero: no harm is being waited out
 	excused     string    // the harm that is being waited out, with its other cause
 
-	externalCause string    // the last problem with an external origin
-	externalAt    time.Time // when that was last listed
-
 	usersSeen    bool          // a user has been connected since the wave was ready
 	backEndsSeen bool          // the server API has served a request since the wave was ready
 	blockedFor   time.Duration // for how long harm has been waited out in total
 	returnedFor  time.Duration // see noteReturns
 	disconnected persistence
+	outages      outageLog
 }
 
 func newTrial(h *history, now time.Time) *trial {
@@ -95,7 +93,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 
 	t.usersSeen = t.usersSeen || h.users > 0
 	t.notePeak(r, h)
-	t.noteExternalCause(r, h)
+	t.outages.note(r, h, t.baselineOf(h.Cluster))
 	t.noteReturns(h)
 	if t.excused != "" {
 		t.blockedFor += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
@@ -165,7 +163,7 @@ func (t *trial) wait(why string) Verdict {
 
 // findHarms collects the harms from the edges' metrics, the cluster's problems and the canary.
 func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (harms []harm, older []string) {
-	before := t.baselineOf(h.Cluster)
+	before := t.outages.usualService(t.baselineOf(h.Cluster))
 	if len(h.Edges) > 0 {
 		harms, older = r.findHarms(h, p, before)
 	}
@@ -211,17 +209,28 @@ func (t *trial) notePeak(r *round, h *history) {
 // blamed, and its soak starts again when they have ended. If they do not end, only the old version can show whether
 // it does better under the same conditions.
 func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
-	var unexcused []harm
+	// An outage may be why users suffer. That is no reason to wait, because a wrong setting looks the same.
+	doubt := t.outages.doubt(r.now)
+	mayBeEffect := func(found harm) bool { return doubt != "" && !found.isProblem }
+
+	var broken []string
 	var excused string
+	unproven := true
 	for _, found := range harms {
 		if excuse := t.excuse(r, found); excuse != "" {
 			excused = found.text + "; " + excuse
 		} else {
-			unexcused = append(unexcused, found)
+			broken = append(broken, found.text)
+			unproven = unproven && (found.unproven || mayBeEffect(found))
 		}
 	}
-	if len(unexcused) > 0 {
-		return t.fail(r, unexcused, figures)
+
+	switch {
+	case len(broken) == 0:
+	case unproven && slices.ContainsFunc(harms, mayBeEffect):
+		return Verdict{Known: true, Broken: append(broken, doubt), Unproven: true, InOutage: true, Figures: figures}
+	default:
+		return Verdict{Known: true, Broken: broken, Unproven: unproven, Figures: figures}
 	}
 
 	// While nobody gets in anywhere, a restart of the edges would only lock out the users who are still connected.
@@ -236,26 +245,6 @@ func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 	t.measured = false
 	t.excused = excused + ", so the rollout waits"
 	return t.wait(t.excused)
-}
-
-// fail returns the verdict that rolls the change back.
-//
-// A hook or a disk that fails may be why users suffer. That is no reason to wait, because a wrong setting looks the same,
-// but it leaves their suffering unproven.
-func (t *trial) fail(r *round, harms []harm, figures string) Verdict {
-	hasExternalCause := r.now.Sub(t.externalAt) < aftermath
-
-	verdict := Verdict{Known: true, Unproven: true, Figures: figures}
-	for _, found := range harms {
-		mayBeEffect := hasExternalCause && !found.isProblem
-		verdict.Unproven = verdict.Unproven && (found.unproven || mayBeEffect)
-		verdict.Broken = append(verdict.Broken, found.text)
-	}
-
-	if hasExternalCause && !slices.Contains(verdict.Broken, t.externalCause) {
-		verdict.Broken = append(verdict.Broken, t.externalCause)
-	}
-	return verdict
 }
 
 // excuse returns another possible cause of a harm; empty: there is none.

@@ -14,7 +14,7 @@ type Blame int
 const (
 	BlameOther   Blame = iota // the cause is older: the rollout begins again, up to maxAttempts
 	BlameUnclear              // the cause may be another one: it begins again, but only once
-	BlameUnknown              // it could not be measured: it waits for a person, but its image is not barred
+	BlameUnknown              // it could not be measured, or only during an outage: it waits for a person, but its image is not barred
 	BlameChange               // it has failed
 )
 
@@ -152,7 +152,10 @@ func (c movedCluster) gateFailures() (found []failure) {
 	}
 
 	blame := BlameChange
-	if c.Gate.Unproven {
+	switch {
+	case c.Gate.InOutage:
+		blame = BlameUnknown
+	case c.Gate.Unproven:
 		blame = BlameUnclear
 	}
 	for _, text := range c.Gate.Broken {

@@ -141,6 +141,7 @@ type Gate struct {
 	Before    string   // of a cluster that has not moved: the service as it is now, for its wave's commit
 
 	Unproven bool // Broken may have another cause than the change
+	InOutage bool // that cause is an outage which harms users, so a second attempt would take their harm as its baseline
 	Missing  bool // it is not Known, although nothing seems wrong: Figures says what cannot be measured
 }
 

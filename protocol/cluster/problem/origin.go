@@ -4,7 +4,7 @@ package problem
 type Origin int
 
 const (
-	// OriginUncertain means that load, time or a machine can be the cause as well as Barrage.
+	// OriginUncertain means that load, a machine or an operator can be the cause as well as Barrage.
 	OriginUncertain Origin = iota
 	// OriginInternal means that Barrage's software or settings are the cause, so the problem does not come and go by itself.
 	OriginInternal
@@ -15,7 +15,7 @@ const (
 // Origin returns where the cause of such a problem lies. It is uncertain unless more is known, also for the kinds of later releases.
 func (k Kind) Origin() Origin {
 	switch k {
-	case EdgesDiffer, FilterRefused, PolicyNotEnforced, ReplicaDiffers, TwoClusters:
+	case FilterRefused, ReplicaDiffers:
 		return OriginInternal
 	case AddressUnreachable, AdmissionNotAnswering, ClocksDiffer, CoreNodeSlow, DiskSlow, HookNotAnswering:
 		return OriginExternal
