@@ -105,15 +105,19 @@ func TestOutageThatHarmsUsersBarsNoImage(t *testing.T) {
 
 func TestOutageHidesNoImageThatHarmsUsers(t *testing.T) {
 	need.Tier(t, need.Slow)
-	for name, down := range map[string]outage{
-		"it begins in the wave, and lasts": {from: time.Minute, length: 40 * time.Minute},
-		"it is in the baseline, and ends":  {length: 2 * time.Minute},
+	for name, test := range map[string]struct {
+		outage
+		region string
+	}{
+		"it begins in the wave, and lasts": {outage{from: time.Minute, length: 40 * time.Minute}, "eu"},
+		"it is in the baseline, and ends":  {outage{length: 2 * time.Minute}, "eu"},
+		"the same in another region":       {outage{length: 2 * time.Minute}, "us"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			leaveAlone(t, func(u *unattended, d draft) {
 				u.mergeInto(d, func(m *moment) {
-					m.listIf(m.isIn(down), problem.HookNotAnswering, "eu")
-					m.refusing[eu] = m.isIn(down) || m.hasImage[eu]
+					m.listIf(m.isIn(test.outage), problem.DiskSlow, test.region)
+					m.refusing[eu] = m.isIn(test.outage) || m.hasImage[eu]
 				})
 
 				u.wantCommits("for wave 1", 1)
@@ -140,17 +144,53 @@ func TestOutageOfAllRegionsIsNoBaseline(t *testing.T) {
 	})
 }
 
-func TestStandingProblemShieldsNoImage(t *testing.T) {
+func TestOlderOutageThatHarmsUsersLaterBarsNoImage(t *testing.T) {
 	need.Tier(t, need.Slow)
 	leaveAlone(t, func(u *unattended, d draft) {
 		u.mergeInto(d, func(m *moment) {
-			m.listIf(true, problem.ClocksDiffer, "eu")
-			m.refusing[eu] = m.hasImage[eu]
+			m.listIf(true, problem.HookNotAnswering, "eu")
+			m.refusing[eu] = m.isIn(outage{from: 6 * time.Minute, length: 3 * time.Minute})
 		})
 
 		u.wantCommits("for wave 1", 1)
-		u.wantText(fmt.Sprint(u.err), "stays out")
+		u.wantText(fmt.Sprint(u.err), "its image is not barred")
 	})
+}
+
+func TestSecondAttemptWaitsWhileAnOutageHarmsUsers(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.mergeInto(d, func(m *moment) {
+			isDown := m.isIn(outage{from: 3 * time.Minute, length: 32 * time.Minute})
+			m.listIf(isDown, problem.HookNotAnswering, "eu")
+			m.refusing[eu] = m.age > 8*time.Minute && (isDown || m.hasImage[eu])
+		})
+
+		u.wantCommits("for wave 1", 2)
+		u.wantCommits("for wave 2", 0)
+	})
+}
+
+func TestOutageThatIsListedAtTheMergeMayReturn(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for name, story := range map[string]func(m *moment){
+		"in a later wave": func(m *moment) {
+			m.listIf(m.isIn(outage{-time.Minute, 3 * time.Minute, 16 * time.Minute}), problem.CoreNodeSlow, "us")
+		},
+		"with its harm": func(m *moment) {
+			m.refusing[eu] = m.isIn(outage{-time.Minute, 3 * time.Minute, 8 * time.Minute})
+			m.listIf(m.refusing[eu], problem.HookNotAnswering, "eu")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leaveAlone(t, func(u *unattended, d draft) {
+				u.mergeInto(d, story)
+
+				u.wantCommits("for wave 1", 1)
+				u.wantEverywhere(d.service)
+			})
+		})
+	}
 }
 
 func TestFlakyHookHidesNoImageThatCannotReachIt(t *testing.T) {

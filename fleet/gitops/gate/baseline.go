@@ -31,6 +31,7 @@ type baseline struct {
 	AtMs     int64                `json:"at_ms,omitempty"` // when it was taken
 	Users    float64              `json:"users,omitempty"`
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
+	InOutage bool                 `json:"in_outage,omitempty"` // it had those symptoms during an outage
 	Problems []string             `json:"problems,omitempty"`  // keys of troubles
 	Ended    []string             `json:"ended,omitempty"`     // those of Problems that had come and gone, even if they were back
 	Lasted   []string             `json:"lasted,omitempty"`    // those of Problems that had lasted long enough to stop a change
@@ -83,8 +84,9 @@ func (h *history) noteOlderCases(now time.Time, isChangeRunning bool) {
 		beganAtMs := earliestMs(found.since.UnixMilli(), found.causedAtMs)
 		mayBeAftermath := h.Withdrawn != "" && beganAtMs <= h.unchangedSince.UnixMilli()
 
-		// Only what would have stopped the change can excuse it.
-		if found.caseOf != "" && found.lasted >= found.patience && !mayBeAftermath {
+		// Only what would have stopped the change can excuse it. What the first reading has may be of any age.
+		hasLasted := found.lasted >= found.patience || found.since.Equal(h.unchangedSince)
+		if found.caseOf != "" && hasLasted && !mayBeAftermath {
 			h.olderCases[key] = true
 			h.olderCases[found.caseOf] = true
 		}
@@ -135,7 +137,7 @@ func (h *history) olderTroubles() []string {
 }
 
 // baselineMissing says why the cluster's wave must wait for a baseline; empty: it need not.
-func (h *history) baselineMissing() string {
+func (h *history) baselineMissing(outage string) string {
 	if parseBaselines(h.Before)[h.Cluster] != nil {
 		return ""
 	}
@@ -146,8 +148,12 @@ func (h *history) baselineMissing() string {
 	}
 
 	for _, symptom := range experience.Symptoms() {
-		if h.symptoms[symptom].present && !h.isOlder(symptom) {
+		switch {
+		case !h.symptoms[symptom].present:
+		case !h.isOlder(symptom):
 			return "checking whether the symptom " + string(symptom) + " is older than the change"
+		case h.RepeatsAfter != "" && outage != "": // it would hide the harm of a version that is already suspect
+			return "users suffer during an outage, so the next attempt waits: " + outage
 		}
 	}
 	withdrawn := parseBaselines(h.Withdrawn)[h.Cluster]
@@ -204,6 +210,7 @@ func (r *round) baseline(h *history) *baseline {
 			b.Symptoms = append(b.Symptoms, symptom)
 		}
 	}
+	b.InOutage = len(b.Symptoms) > 0 && r.outage != ""
 
 	lifetime := measure(h, h.lifetime(), 0)
 	for i, m := range measure(h, recent, canarySent) {

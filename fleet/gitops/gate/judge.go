@@ -107,6 +107,8 @@ type Judge struct {
 	// calmSince is when a cluster was last being updated. A room's leader can be in any region, so an update
 	// delays messages everywhere for a moment.
 	calmSince time.Time
+
+	outage lastOutage
 }
 
 // A round is one call of Observe.
@@ -116,7 +118,7 @@ type round struct {
 	calmSince time.Time
 	disturbed bool                  // a cluster is being updated
 	controls  map[string][]*history // the clusters of the regions that have not changed, by region
-	outages   []*trouble            // of all clusters
+	outage    string                // see lastOutage.current
 }
 
 // Observe takes a reading of every cluster, and returns their verdicts by name. canary is nil if none runs.
@@ -134,7 +136,7 @@ func (j *Judge) Observe(now time.Time, readings []Reading, canary CanaryFunc) ma
 
 		switch {
 		case reading.Phase == Unchanged:
-			verdicts[reading.Cluster] = Verdict{BlockedBy: h.baselineMissing(), Before: before}
+			verdicts[reading.Cluster] = Verdict{BlockedBy: h.baselineMissing(r.outage), Before: before}
 		case t == nil && reading.Phase == Updating:
 			// While pods are being replaced, errors of clients say nothing about the change.
 		case t == nil:
@@ -167,6 +169,7 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 		}
 		j.histories[reading.Cluster].add(now, reading, canary(reading.Region, now).Connections)
 		j.histories[reading.Cluster].noteOlderCases(now, isChangeRunning)
+		j.outage.note(now, &j.histories[reading.Cluster].troubles)
 
 		if reading.Phase != Unchanged {
 			changedRegions[reading.Region] = true
@@ -181,6 +184,7 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 		}
 	}
 	r.calmSince = j.calmSince
+	r.outage = j.outage.current(now)
 
 	for _, reading := range readings {
 		h := j.histories[reading.Cluster]
@@ -189,7 +193,6 @@ func (j *Judge) record(now time.Time, readings []Reading, canary CanaryFunc) *ro
 			delete(h.symptoms, experience.Late)
 			h.troubles.renewPatience()
 		}
-		r.outages = append(r.outages, h.troubles.outages()...)
 		if !changedRegions[reading.Region] && reading.Err == nil && !h.drained {
 			r.controls[reading.Region] = append(r.controls[reading.Region], h)
 		}

@@ -59,7 +59,6 @@ type trial struct {
 	blockedFor   time.Duration // for how long harm has been waited out in total
 	returnedFor  time.Duration // see noteReturns
 	disconnected persistence
-	outages      outageLog
 }
 
 func newTrial(h *history, now time.Time) *trial {
@@ -93,7 +92,6 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 
 	t.usersSeen = t.usersSeen || h.users > 0
 	t.notePeak(r, h)
-	t.outages.note(r, h, t.baselineOf(h.Cluster))
 	t.noteReturns(h)
 	if t.excused != "" {
 		t.blockedFor += min(h.elapsed, aftermath) // a longer gap is a pause of the rollout
@@ -115,7 +113,7 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 	confirmed := slices.DeleteFunc(slices.Clone(harms), func(found harm) bool { return !found.lasting && (!found.counted || !looksLongEnough) })
 	switch {
 	case len(confirmed) > 0:
-		return t.blame(r, confirmed, figures)
+		return t.blame(r, h, confirmed, figures)
 	case !t.secondLook && slices.ContainsFunc(harms, func(found harm) bool { return found.counted }):
 		// One election can break a bound. Let it pass, and count again.
 		t.secondLook = true
@@ -163,7 +161,7 @@ func (t *trial) wait(why string) Verdict {
 
 // findHarms collects the harms from the edges' metrics, the cluster's problems and the canary.
 func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (harms []harm, older []string) {
-	before := t.outages.usualService(t.baselineOf(h.Cluster))
+	before := r.usualService(t.baselineOf(h.Cluster))
 	if len(h.Edges) > 0 {
 		harms, older = r.findHarms(h, p, before)
 	}
@@ -208,9 +206,9 @@ func (t *trial) notePeak(r *round, h *history) {
 // blame fails the change, unless all harms may have another cause. Then the change can be neither trusted nor
 // blamed, and its soak starts again when they have ended. If they do not end, only the old version can show whether
 // it does better under the same conditions.
-func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
+func (t *trial) blame(r *round, h *history, harms []harm, figures string) Verdict {
 	// An outage may be why users suffer. That is no reason to wait, because a wrong setting looks the same.
-	doubt := t.outages.doubt(r.now)
+	doubt := r.doubt(t.baselineOf(h.Cluster))
 	mayBeEffect := func(found harm) bool { return doubt != "" && !found.isProblem }
 
 	var broken []string
