@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -105,26 +106,56 @@ func TestOutageThatHarmsUsersBarsNoImage(t *testing.T) {
 
 func TestOutageHidesNoImageThatHarmsUsers(t *testing.T) {
 	need.Tier(t, need.Slow)
-	for name, test := range map[string]struct {
-		outage
-		region string
-	}{
-		"it begins in the wave, and lasts": {outage{from: time.Minute, length: 40 * time.Minute}, "eu"},
-		"it is in the baseline, and ends":  {outage{length: 2 * time.Minute}, "eu"},
-		"the same in another region":       {outage{length: 2 * time.Minute}, "us"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			leaveAlone(t, func(u *unattended, d draft) {
-				u.mergeInto(d, func(m *moment) {
-					m.listIf(m.isIn(test.outage), problem.DiskSlow, test.region)
-					m.refusing[eu] = m.isIn(test.outage) || m.hasImage[eu]
-				})
-
-				u.wantCommits("for wave 1", 1)
-				u.wantCommits("for wave 2", 0)
-			})
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.mergeInto(d, func(m *moment) {
+			isDown := m.isIn(outage{from: time.Minute, length: 40 * time.Minute})
+			m.listIf(isDown, problem.DiskSlow, "eu")
+			m.refusing[eu] = isDown || m.hasImage[eu]
 		})
-	}
+
+		u.wantCommits("for wave 1", 1)
+		u.wantCommits("for wave 2", 0)
+	})
+}
+
+// The first wave ends the outage, but users suffer until the last one.
+func TestRepairThatNeedsAllWavesIsNotRolledBack(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.mergeInto(d, func(m *moment) {
+			m.listIf(!m.hasImage[eu], problem.CoreNodeSlow, "eu")
+			for i := range u.clusters {
+				m.refusing[i] = slices.Contains(m.hasImage, false)
+			}
+		})
+
+		u.wantEverywhere(d.service)
+	})
+}
+
+func TestStatusGetsTimeToListTheCauseOfEachBreach(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.mergeInto(d, func(m *moment) {
+			isBlip := m.isIn(outage{from: 3 * time.Minute, length: 10 * time.Second})
+			m.refusing[eu] = isBlip || m.isIn(outage{from: 5 * time.Minute, length: 3 * time.Minute})
+			m.listIf(m.isIn(outage{from: 5*time.Minute + 10*time.Second, length: 3 * time.Minute}), problem.HookNotAnswering, "eu")
+		})
+
+		u.wantText(fmt.Sprint(u.err), "its image is not barred")
+	})
+}
+
+func TestWrongClockShieldsNoImage(t *testing.T) {
+	need.Tier(t, need.Slow)
+	leaveAlone(t, func(u *unattended, d draft) {
+		u.mergeInto(d, func(m *moment) {
+			m.listIf(true, problem.ClocksDiffer, "ap")
+			m.refusing[eu] = m.hasImage[eu]
+		})
+
+		u.wantText(fmt.Sprint(u.err), "stays out")
+	})
 }
 
 // The other regions excuse the harm for a while, so it is the problem that stops the wave.

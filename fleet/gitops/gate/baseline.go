@@ -31,7 +31,6 @@ type baseline struct {
 	AtMs     int64                `json:"at_ms,omitempty"` // when it was taken
 	Users    float64              `json:"users,omitempty"`
 	Symptoms []experience.Symptom `json:"symptoms,omitempty"`
-	InOutage bool                 `json:"in_outage,omitempty"` // it had those symptoms during an outage
 	Problems []string             `json:"problems,omitempty"`  // keys of troubles
 	Ended    []string             `json:"ended,omitempty"`     // those of Problems that had come and gone, even if they were back
 	Lasted   []string             `json:"lasted,omitempty"`    // those of Problems that had lasted long enough to stop a change
@@ -149,10 +148,9 @@ func (h *history) baselineMissing(outage string) string {
 
 	for _, symptom := range experience.Symptoms() {
 		switch {
-		case !h.symptoms[symptom].present:
-		case !h.isOlder(symptom):
+		case h.symptoms[symptom].present && !h.isOlder(symptom):
 			return "checking whether the symptom " + string(symptom) + " is older than the change"
-		case h.RepeatsAfter != "" && outage != "": // it would hide the harm of a version that is already suspect
+		case h.isOlder(symptom) && h.RepeatsAfter != "" && outage != "": // it would hide the harm of a version that is already suspect
 			return "users suffer during an outage, so the next attempt waits: " + outage
 		}
 	}
@@ -210,7 +208,6 @@ func (r *round) baseline(h *history) *baseline {
 			b.Symptoms = append(b.Symptoms, symptom)
 		}
 	}
-	b.InOutage = len(b.Symptoms) > 0 && r.outage != ""
 
 	lifetime := measure(h, h.lifetime(), 0)
 	for i, m := range measure(h, recent, canarySent) {

@@ -30,26 +30,3 @@ func (o *lastOutage) current(now time.Time) string {
 	}
 	return o.text
 }
-
-// usualService returns what to compare users' service with. Harm that they had during an outage excuses none without one.
-func (r *round) usualService(before *baseline) *baseline {
-	if !before.InOutage || r.outage != "" {
-		return before
-	}
-
-	usual := *before
-	usual.Symptoms = nil
-	usual.Percent = nil
-	return &usual
-}
-
-// doubt says why harm to users is no proof against the change; empty: no outage casts doubt on it.
-func (r *round) doubt(before *baseline) string {
-	switch {
-	case r.outage != "":
-		return "the cause may be another problem: " + r.outage
-	case before.InOutage:
-		return "the harm may be older: users also suffered before the wave, during an outage that has ended"
-	}
-	return ""
-}

@@ -48,6 +48,7 @@ type trial struct {
 	disturbed   bool      // in the previous round
 	drained     bool      // in the previous round
 	secondLook  bool      // a bound was broken, and the period has begun again
+	brokenSince time.Time // zero: the bounds are met
 	measured    bool      // there have been enough measurements since the soak last had to start again
 	peakAt      time.Time // the last time of a peak
 	sharedAt    time.Time // when unchanged regions last suffered too
@@ -109,12 +110,21 @@ func (t *trial) verdict(r *round, h *history) Verdict {
 	harms, older := t.findHarms(r, h, p, canary)
 	figures := t.figures(h, p, canary, older)
 
-	looksLongEnough := t.secondLook && p.length >= experience.Window
+	// A bound must stay broken for a while, in which status can list the cause.
+	breaksBound := slices.ContainsFunc(harms, func(found harm) bool { return found.counted })
+	switch {
+	case breaksBound:
+		t.brokenSince = cmp.Or(t.brokenSince, r.now)
+	case p.length >= experience.Window:
+		t.brokenSince = time.Time{}
+	}
+
+	looksLongEnough := t.secondLook && p.length >= experience.Window && r.now.Sub(t.brokenSince) >= experience.Window
 	confirmed := slices.DeleteFunc(slices.Clone(harms), func(found harm) bool { return !found.lasting && (!found.counted || !looksLongEnough) })
 	switch {
 	case len(confirmed) > 0:
-		return t.blame(r, h, confirmed, figures)
-	case !t.secondLook && slices.ContainsFunc(harms, func(found harm) bool { return found.counted }):
+		return t.blame(r, confirmed, figures)
+	case !t.secondLook && breaksBound:
 		// One election can break a bound. Let it pass, and count again.
 		t.secondLook = true
 		t.from = r.now.Add(experience.Window)
@@ -161,7 +171,7 @@ func (t *trial) wait(why string) Verdict {
 
 // findHarms collects the harms from the edges' metrics, the cluster's problems and the canary.
 func (t *trial) findHarms(r *round, h *history, p period, canary CanaryResult) (harms []harm, older []string) {
-	before := r.usualService(t.baselineOf(h.Cluster))
+	before := t.baselineOf(h.Cluster)
 	if len(h.Edges) > 0 {
 		harms, older = r.findHarms(h, p, before)
 	}
@@ -206,10 +216,9 @@ func (t *trial) notePeak(r *round, h *history) {
 // blame fails the change, unless all harms may have another cause. Then the change can be neither trusted nor
 // blamed, and its soak starts again when they have ended. If they do not end, only the old version can show whether
 // it does better under the same conditions.
-func (t *trial) blame(r *round, h *history, harms []harm, figures string) Verdict {
+func (t *trial) blame(r *round, harms []harm, figures string) Verdict {
 	// An outage may be why users suffer. That is no reason to wait, because a wrong setting looks the same.
-	doubt := r.doubt(t.baselineOf(h.Cluster))
-	mayBeEffect := func(found harm) bool { return doubt != "" && !found.isProblem }
+	mayBeEffect := func(found harm) bool { return r.outage != "" && !found.isProblem }
 
 	var broken []string
 	var excused string
@@ -226,7 +235,8 @@ func (t *trial) blame(r *round, h *history, harms []harm, figures string) Verdic
 	switch {
 	case len(broken) == 0:
 	case unproven && slices.ContainsFunc(harms, mayBeEffect):
-		return Verdict{Known: true, Broken: append(broken, doubt), Unproven: true, InOutage: true, Figures: figures}
+		broken = append(broken, "the cause may be another problem: "+r.outage)
+		return Verdict{Known: true, Broken: broken, Unproven: true, InOutage: true, Figures: figures}
 	default:
 		return Verdict{Known: true, Broken: broken, Unproven: unproven, Figures: figures}
 	}

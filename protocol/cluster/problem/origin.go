@@ -8,7 +8,7 @@ const (
 	OriginUncertain Origin = iota
 	// OriginInternal means that Barrage's software or settings are the cause, so the problem does not come and go by itself.
 	OriginInternal
-	// OriginExternal means that something fails which Barrage needs to serve its users. A wrong setting can look the same.
+	// OriginExternal means that something fails which users' messages and connections wait for. A wrong setting can look the same.
 	OriginExternal
 )
 
@@ -17,7 +17,7 @@ func (k Kind) Origin() Origin {
 	switch k {
 	case FilterRefused, ReplicaDiffers:
 		return OriginInternal
-	case AddressUnreachable, AdmissionNotAnswering, ClocksDiffer, CoreNodeSlow, DiskSlow, HookNotAnswering:
+	case AdmissionNotAnswering, CoreNodeSlow, DiskSlow, HookNotAnswering:
 		return OriginExternal
 	default:
 		return OriginUncertain
